@@ -47,6 +47,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         });
         using CancellationTokenSource ending = new();
         Task<int>[] load = [.. Enumerable.Range(0, Workers).Select(worker => LoadAsync(client, worker, ending.Token))];
+        await using DeferredAssert reads = DeferredAssert.NoneFailed(load);
 
         // Start one server with the command that the first server prints. It chooses its address and data directory
         // automatically.
@@ -157,7 +158,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         {
             await using (LockHandle held = await client.Locks.AcquireAsync($"load/{worker % 2}", WaitTimeout, CancellationToken.None))
                 await client.Configuration.PutAsync($"load/{worker}", $"{++writes}", cancellationToken: CancellationToken.None);
-            Assert.Equal($"{writes}", (await client.Configuration.GetAsync($"load/{worker}", cancellationToken: CancellationToken.None))!.GetString());
+            Assert.Equal($"{writes}", (await client.Configuration.GetAsync($"load/{worker}", cancellationToken: CancellationToken.None))?.GetString());
         }
         return writes;
     }

@@ -33,6 +33,8 @@ public sealed class RolloutsUnderFaultsTests(RunningCluster cluster, ITestOutput
             ShopApplication.StartAsync("faults", string.Join(',', cluster.Urls), i < Canaries ? "canary" : null)));
         try
         {
+            await using DeferredAssert onlyCanaries = new(() =>
+                Assert.All(applications.Skip(Canaries), application => Assert.DoesNotContain(int.Parse(Ill, null), application.Seen)));
             string live = "5";
             for (int round = 0; round < Rounds; round++)
             {
@@ -53,7 +55,6 @@ public sealed class RolloutsUnderFaultsTests(RunningCluster cluster, ITestOutput
                     "all instances have the same settings");
             }
             Assert.NotEqual("5", live);
-            Assert.All(applications.Skip(Canaries), application => Assert.DoesNotContain(int.Parse(Ill, null), application.Seen));
         }
         finally
         {

@@ -48,7 +48,7 @@ public sealed class WatchStreamTests : IDisposable
             await PutAsync("app/c", "5");
             StreamEvent change = (await reader.NextChangeAsync())!;
             last = change.Id!;
-            reported.Add(TextOf(change));
+            Assert.Equal("app/c=5 was none", TextOf(change));
             await PutAsync("app/d", "6");
             await first.KillAsync();
         }

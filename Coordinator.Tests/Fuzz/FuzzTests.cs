@@ -42,10 +42,10 @@ public sealed class FuzzTests(ITestOutputHelper output)
         await using CoordinatorClient operating = new(home.Address.ToString());
         VoterRestorer restorer = new(operating);
         FuzzRun run = new(new FuzzTarget(home.Address, bystander.SessionId), Routes(), seed);
+        await using DeferredAssert reads = DeferredAssert.NoneFailed([bystander.Requests]), findings = new(() => AssertNothingFound(run));
         if (Environment.GetEnvironmentVariable("COORDINATOR_FUZZ_CASE")?.Split(':') is [var kind, var number])
         {
             await run.ReplayAsync(int.Parse(number, CultureInfo.InvariantCulture), kind == "wire");
-            AssertNothingFound(run);
             return;
         }
 

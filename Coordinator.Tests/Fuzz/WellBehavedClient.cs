@@ -18,7 +18,6 @@ internal sealed class WellBehavedClient : IAsyncDisposable
     private readonly LockHandle _held;
     private readonly CancellationTokenSource _stopping = new();
     private readonly List<TimeSpan> _times = [];
-    private readonly Task _loop;
     private readonly Task _heart;
     private long _lastBeat = Stopwatch.GetTimestamp();
     private int _stalls;
@@ -28,7 +27,7 @@ internal sealed class WellBehavedClient : IAsyncDisposable
         _client = client;
         _held = held;
         _heart = Task.Run(BeatAsync);
-        _loop = Task.Run(LoopAsync);
+        Requests = Task.Run(LoopAsync);
     }
 
     public static async Task<WellBehavedClient> StartAsync(Uri address)
@@ -42,6 +41,9 @@ internal sealed class WellBehavedClient : IAsyncDisposable
         return new WellBehavedClient(client, await client.Locks.AcquireAsync("bystander/lock", TimeSpan.FromSeconds(30)));
     }
 
+    /// <summary>The loop of writes and reads.</summary>
+    public Task Requests { get; }
+
     public long SessionId => _held.SessionId;
 
     public bool HoldsItsLock => !_held.LostToken.IsCancellationRequested;
@@ -51,7 +53,7 @@ internal sealed class WellBehavedClient : IAsyncDisposable
     public async Task<(TimeSpan P99, int Requests)> StopAsync()
     {
         await _stopping.CancelAsync();
-        await _loop;
+        await Requests;
         _times.Sort();
         return (_times[(int)(_times.Count * 0.99)], _times.Count);
     }
@@ -59,7 +61,7 @@ internal sealed class WellBehavedClient : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
-        await ((Task)_loop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Requests.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _heart;
         await _client.DisposeAsync();
         _stopping.Dispose();
@@ -73,8 +75,7 @@ internal sealed class WellBehavedClient : IAsyncDisposable
             await TimedAsync(() => _client.Configuration.PutAsync(Key, text, cancellationToken: CancellationToken.None));
             ConfigEntry? entry = null;
             await TimedAsync(async () => entry = await _client.Configuration.GetAsync(Key));
-            if (entry?.GetString() != text)
-                throw new FuzzFinding($"The bystander wrote {text} and read {entry?.GetString()}.");
+            Assert.Equal(text, entry?.GetString());
         }
     }
 

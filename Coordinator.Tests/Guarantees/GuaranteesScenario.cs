@@ -18,6 +18,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     private const int ConcurrentWriters = 4;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
+    private readonly List<Task> _background = [];
     private int _writes;
     private volatile bool _hasRecovered;
 
@@ -36,6 +37,8 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     {
         ConfigRevision start = await WriteAsync();
         Task<List<string>> openWatch = WatchAsync(second, start.Revision);
+        _background.Add(openWatch);
+        await using DeferredAssert background = DeferredAssert.NoneFailed(_background);
         long schedule = await first.Jobs.PutOnceAsync(new PutJob { Name = Job, Schedule = "1h" }, CancellationToken.None);
         StartRun run = new() { ScheduleVersion = schedule, DueUnixMs = (await first.Jobs.ReadAsync(Job, CancellationToken.None))!.DueAfterUnixMs + 1 };
         await AssertNoEarlyExpiryAsync();
@@ -73,7 +76,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         await server.StartAsync();
     }
 
-    /// <summary>Restarts a database with default settings that lose the last commits in a crash.</summary>
+    /// <summary>Restarts a database with asynchronous commits, which a crash loses unless a session opts out.</summary>
     public static async Task DelayFlushesAsync(PostgresServer server)
     {
         await server.StopAsync();
@@ -92,6 +95,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
             string value = Assert.Single(update.Changes).Entry!.GetString();
             if (value == EndOfWatch)
                 break;
+            Assert.Equal($"{values.Count + 1}", value);
             values.Add(value);
         }
         return values;
@@ -105,7 +109,8 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     /// </summary>
     private async Task WriteDuringFailureAsync(Func<Task> failAsync)
     {
-        Task writers = Task.WhenAll(Enumerable.Range(0, ConcurrentWriters).Select(writer => WriteUntilRecoveredAsync($"shop/writer/{writer}")));
+        Task[] writers = [.. Enumerable.Range(0, ConcurrentWriters).Select(writer => WriteUntilRecoveredAsync($"shop/writer/{writer}"))];
+        _background.AddRange(writers);
         await WriteAsync();
         Task failure = failAsync();
         while (!failure.IsCompleted)
@@ -113,7 +118,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         await failure;
         await WriteAsync();
         _hasRecovered = true;
-        await writers;
+        await Task.WhenAll(writers);
     }
 
     private async Task WriteUntilRecoveredAsync(string key)

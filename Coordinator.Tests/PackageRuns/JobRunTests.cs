@@ -39,6 +39,8 @@ public sealed class JobRunTests(PostgresServer server, InProcessGroupFixture gro
     {
         int pauses = TestRunSize.Of("COORDINATOR_JOBS_RUN", 2);
         await ExecuteAsync(Tables);
+        await using DeferredAssert noLateWrite = new(async () => Assert.Equal(0, await QueryAsync<long>(
+            "SELECT count(*) FROM (SELECT token < max(token) OVER (ORDER BY number) AS is_late FROM writes) AS ordered WHERE is_late")));
         using UserProcess one = UserProcess.Start("jobs", $"{group.Address}\n{ConnectionString}");
         using UserProcess two = UserProcess.Start("jobs", $"{group.Address}\n{ConnectionString}");
         await Task.WhenAll(FollowAsync(one), FollowAsync(two));
@@ -54,15 +56,13 @@ public sealed class JobRunTests(PostgresServer server, InProcessGroupFixture gro
         }
         Event last = await NextAsync(next => next is { Kind: "ended", Failures: 0 });
 
-        long late = await QueryAsync<long>(
-            "SELECT count(*) FROM (SELECT token < max(token) OVER (ORDER BY number) AS is_late FROM writes) AS ordered WHERE is_late");
         long due = await QueryAsync<long>($"SELECT {last.Due} - min(due) + 1 FROM writes");
         long finished = await QueryAsync<long>(
             $"SELECT count(DISTINCT due) FROM (SELECT due FROM writes WHERE due <= {last.Due} GROUP BY due, token HAVING count(*) = 4) AS whole");
         output.WriteLine(
-            $"jobs: {pauses} pauses, {await QueryAsync<long>("SELECT count(*) FROM writes")} writes accepted, {rejected} rejected, {late} late; "
+            $"jobs: {pauses} pauses, {await QueryAsync<long>("SELECT count(*) FROM writes")} writes accepted, {rejected} rejected; "
             + $"{finished} of {due} due runs finished");
-        Assert.Equal((0, due), (late, finished));
+        Assert.Equal(due, finished);
         Assert.InRange(rejected, pauses, long.MaxValue);
     }
 

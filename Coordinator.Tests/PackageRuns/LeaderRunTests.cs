@@ -66,6 +66,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
         await silo.ReadyAsync();
         for (int worker = 0; worker < Workers; worker++)
             await StartWorkerAsync();
+        await using DeferredAssert leaders = new(AssertOneAtATimeAsync);
         Event leads = Next("leads");
 
         (UnixSignal Signal, string Name, TimeSpan Promised)[] ends =
@@ -101,7 +102,6 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
             if (seconds[^1] >= promised.TotalSeconds)
                 late.Add($"{name}: {seconds[^1]:F2} s");
         }
-        await AssertOneAtATimeAsync();
         Assert.Empty(late);
     }
 

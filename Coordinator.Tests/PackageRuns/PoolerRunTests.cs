@@ -52,6 +52,7 @@ public sealed class PoolerRunTests(PostgresServer server, ITestOutputHelper outp
         await using NpgsqlConnection admin = await server.ConnectAsync(database);
         await using NpgsqlCommand owner = new("SELECT owner FROM coordinator.peer", admin), epoch = new("SELECT epoch FROM coordinator.peer", admin);
         Task StartAsync() => AddAsync(LockingInstance.Start(pooler.ConnectionString(database), _folder.FullName, connections));
+        await using DeferredAssert holders = new(AssertOneHolderAtATime);
 
         for (int i = 0; i < Instances; i++)
             await StartAsync();
@@ -76,7 +77,6 @@ public sealed class PoolerRunTests(PostgresServer server, ITestOutputHelper outp
         output.WriteLine($"pooler: {connections}, {await epoch.ExecuteScalarAsync()} activations of the peer");
         while (_running.Count > 0)
             await EndAsync(0, UnixSignal.Kill, waitsForOthers: false);
-        AssertOneHolderAtATime();
     }
 
     private Task AddAsync(UserProcess process)
@@ -121,7 +121,7 @@ public sealed class PoolerRunTests(PostgresServer server, ITestOutputHelper outp
         int outOfOrder = reports.Zip(reports.Skip(1)).Count(pair => pair.Second.Token < pair.First.Token);
         ILookup<long, int> holders = reports.ToLookup(report => report.Token, report => report.Pid);
         int repeated = holders.Count(pids => pids.Count() > 2 || pids.Distinct().Count() > 1);
-        TimeSpan longestGap = reports.Zip(reports.Skip(1)).Max(pair => Stopwatch.GetElapsedTime(pair.First.At, pair.Second.At));
+        TimeSpan longestGap = reports.Zip(reports.Skip(1)).Select(pair => Stopwatch.GetElapsedTime(pair.First.At, pair.Second.At)).DefaultIfEmpty().Max();
         output.WriteLine(
             $"pooler: {holders.Count} holds in {_lastReportAt.Count} processes, {outOfOrder} overlapping, {repeated} repeated tokens, "
             + $"longest pause {longestGap.TotalSeconds:F1} s");
