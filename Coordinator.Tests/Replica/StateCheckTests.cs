@@ -40,9 +40,9 @@ public sealed class StateCheckTests
     public void State_hashes_are_compared_less_often_when_the_state_is_large()
     {
         var checks = new StateHashCheckTracker(new ReplicaOptions());
-        Assert.True(checks.IsDue(10_000, 1_000_000, bytes: 10_000_000));
-        Assert.False(checks.IsDue(10_000, 49_000_000, bytes: 500_000_000));
-        Assert.True(checks.IsDue(10_000, 50_000_000, bytes: 500_000_000));
+        Assert.True(checks.IsDue(10_000, 1_000_000, bytes: 1_000_000));
+        Assert.False(checks.IsDue(10_000, 49_000_000, bytes: 50_000_000));
+        Assert.True(checks.IsDue(10_000, 50_000_000, bytes: 50_000_000));
     }
 
     [Fact]

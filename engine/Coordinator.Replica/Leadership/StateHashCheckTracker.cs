@@ -20,10 +20,11 @@ internal readonly record struct StateHashAtIndex(long Index, ulong Hash);
 internal sealed class StateHashCheckTracker(ReplicaOptions options)
 {
     /// <summary>
-    /// Each 10 bytes of state add one microsecond to the minimum interval between state comparisons. Hashing 10 bytes
-    /// takes less than a hundredth of a microsecond, so hashing uses less than 1% of the replica's time.
+    /// Each hashed byte adds one microsecond to the minimum interval between state comparisons. Hashing a byte of locks
+    /// takes about a hundredth of a microsecond, so hashing uses about 1% of the replica's time. A restart also repeats
+    /// every comparison in the log that it replays.
     /// </summary>
-    private const long BytesPerUs = 10;
+    private const long BytesPerUs = 1;
 
     private long _lastIndex;
     private long _lastUs;
@@ -58,7 +59,7 @@ internal sealed class StateHashCheckTracker(ReplicaOptions options)
     /// </summary>
     /// <param name="bytes">
     /// The number of bytes that a comparison hashes. The interval between comparisons grows with this number, so that
-    /// comparisons take at most 1% of the replica's time.
+    /// comparisons take about 1% of the replica's time.
     /// </param>
     public bool IsDue(long appliedIndex, long nowUs, long bytes) =>
         appliedIndex - _lastIndex >= options.CheckEntries && nowUs - _lastUs >= Math.Max(options.CheckIntervalUs, bytes / BytesPerUs);
