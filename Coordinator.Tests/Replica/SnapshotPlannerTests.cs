@@ -77,6 +77,27 @@ public sealed class SnapshotPlannerTests
         Assert.Equal(takesSnapshot, peer.Effects.WriteSnapshot is not null);
     }
 
+    [Theory]
+    [InlineData(32 * Mebibyte, 35, 40)]
+    [InlineData(32 * Mebibyte, 60, 40)]
+    [InlineData(Mebibyte, 35, 45)]
+    public void Replicas_of_a_large_state_take_a_snapshot_at_the_same_index_however_many_entries_a_turn_applies(long lastBytes, int entries, long index)
+    {
+        Term term = new(1);
+        Entry[] log = [.. Enumerable.Range(0, entries).Select(number => new Entry(term, MachineUnderTest.FirstIndex + number, EntryType.Normal, default))];
+        MachineUnderTest peer = new(MachineUnderTest.ThreeVoters, Options, stored: loaded => loaded with
+        {
+            Snapshot = loaded.Snapshot with { Pointer = loaded.Snapshot.Pointer with { Bytes = lastBytes } },
+            Entries = log,
+            HardState = new HardState(term, PeerId.None, log[^1].Index),
+        });
+
+        peer.Turn();
+
+        Assert.Equal(log[^1].Index, peer.Machine.State.AppliedIndex);
+        Assert.Equal(index, peer.Effects.WriteSnapshot?.Index);
+    }
+
     private static SnapshotPlanner After(long lastBytes) =>
         new(Options, new SnapshotPointer(1, 1, 100, new Term(1), SnapshotPointer.ChunksOf(lastBytes), lastBytes), epoch: 2, appliedIndex: 100);
 

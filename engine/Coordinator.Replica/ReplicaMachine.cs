@@ -93,7 +93,7 @@ public sealed class ReplicaMachine
         _watches = new WatchResponder(_replica, rounds, _quiescence, _time);
         _reads = new ReadResponder(_replica, rounds, _epochs, _time, _snapshots, _watches);
         _service = new ReplicaAvailabilityController(_replica, _quiescence, _time, _history, _commands, _proposer, _reads, _watches);
-        _applier = new EntryApplier(_replica, _service, _history, _comparison, _quiescence, _commands, _watches);
+        _applier = new EntryApplier(_replica, _service, _history, _comparison, _quiescence, _commands, _watches, _snapshots);
         _incoming = new IncomingPeerMessageHandler(_replica, _service, _peers, _history, _epochs, _quiescence, _time, _commands, DrainRaft);
         _outgoing = new OutgoingPeerMessageSender(_replica, envelopes, _epochs, _stall, _quiescence, _snapshots);
 

@@ -1,8 +1,8 @@
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Collects the verified chunks of a snapshot. Peers in one process usually store equal snapshots, and then load them
-/// into one array.
+/// Collects the verified chunks of a snapshot. Peers in one process load equal snapshots into one array. Snapshots of
+/// a large state are usually equal.
 /// </summary>
 /// <remarks>
 /// Invariants: a byte is written once. A peer keeps a shared array only while each of its own chunks equals the bytes

@@ -11,7 +11,7 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class EntryApplier(
     ReplicaContext replica, ReplicaAvailabilityController service, StorageRollbackDetector history, ReplicaDivergenceDetector comparison, Quiescence quiescence,
-    CommandResponder commands, WatchResponder watches)
+    CommandResponder commands, WatchResponder watches, ReplicaSnapshotManager snapshots)
 {
     private readonly ApplyEffects _applied = new();
 
@@ -144,7 +144,7 @@ internal sealed class EntryApplier(
         long revisionBefore = replica.State.Revision;
         ApplyResult result = entry.Type == EntryType.Normal ? ApplyCommand(entry, command, ticket) : ApplyPeerChange(entry);
         Terms.Applied(entry.Index, entry.Term);
-        replica.Activation.Snapshots.Applied(entry);
+        snapshots.Applied(entry);
         // After a feature level upgrade, request a snapshot. The next start then finds the new level in storage and
         // upgrades the database schema.
         if (command?.RaiseFeatureLevel is not null)

@@ -45,6 +45,15 @@ internal sealed class ReplicaSnapshotManager
         ? _sent.NeededFrom(_replica.Raft.GetStatus(), _replica.Options.TailEntries, HasRespondedRecently)
         : long.MaxValue;
 
+    /// <summary>Counts an applied entry, and takes a snapshot if the other replicas also take one here.</summary>
+    public void Applied(in Entry entry)
+    {
+        SnapshotPlanner planner = _replica.Activation.Snapshots;
+        planner.Applied(entry);
+        if (planner.IsCommonIndex(entry.Index) && _replica.State.Membership.Peers.Count > 1 && _replica.Writes.Installing is null)
+            planner.Taken(_taker.Freeze(_replica.State));
+    }
+
     /// <summary>
     /// Starts to store a snapshot. A snapshot that was received from the leader has priority. Otherwise, a snapshot of
     /// the local state is stored if one is due.

@@ -52,6 +52,12 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
 
     public bool IsDue => !IsInProgress && (_isRequested || _entries >= MaxEntries || _bytes >= options.SnapshotBytes);
 
+    /// <summary>
+    /// Returns whether this is an index at which the replicas of a large state take a snapshot. Such snapshots are
+    /// equal, so replicas in one process parse them only once.
+    /// </summary>
+    public bool IsCommonIndex(long index) => !IsInProgress && MaxEntries > options.SnapshotEntries && index % MaxEntries == 0;
+
     // A snapshot of a large state costs as much as hundreds of thousands of log entries. Take such snapshots less often
     // to keep the cost per entry small.
     private long MaxEntries =>
