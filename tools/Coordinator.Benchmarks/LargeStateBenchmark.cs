@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json;
 using Coordinator.Benchmarks.Compare;
@@ -20,6 +21,10 @@ internal static class LargeStateBenchmark
     private const int KeysPerLock = 10;
     private const int LocksPerSession = 10;
     private const double Mebibyte = 1 << 20;
+
+    /// <summary>From this size, a snapshot is due every 200,000 entries. An average restart replays half.</summary>
+    private const int LargeStateKeys = 300_000;
+    private const int AverageReplayEntries = 100_000;
 
     private static readonly TimeSpan MaxWholeTime = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(5);
@@ -58,6 +63,8 @@ internal static class LargeStateBenchmark
             int[][] servers = [.. silos.SelectMany(silo => PostgresServer.FindAll(silo.DataFolder)).Select(server => ProcessUsageReader.Tree(server.Pid))];
             double memoryOfServers = servers.Average(ProcessUsageReader.TreeBytes) / Mebibyte;
 
+            if (keys >= LargeStateKeys)
+                await WriteAverageLogAsync(silos[0].Address, keys);
             startedAt = Stopwatch.GetTimestamp();
             await silos[^1].StopAsync();
             double stopped = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
@@ -133,6 +140,31 @@ internal static class LargeStateBenchmark
                 });
             }
         });
+    }
+
+    /// <summary>
+    /// Overwrites keys until an average number of entries follows the last snapshot. Otherwise, the restart time would
+    /// depend mostly on where the fill happened to end.
+    /// </summary>
+    private static async Task WriteAverageLogAsync(string address, int keys)
+    {
+        const int Step = 2_000;
+        await using CoordinatorClient client = new(address);
+        using HttpClient http = new();
+        for (int written = 0; await ReadReplayEntriesAsync() is < AverageReplayEntries or > AverageReplayEntries + (2 * Step); written += Step)
+        {
+            if (written > 10 * AverageReplayEntries)
+                throw new InvalidOperationException($"The log never had {AverageReplayEntries} entries after its snapshot.");
+            await ShareAsync(Step, i => client.Configuration.PutAsync(KeyOf((written + i) % keys), RandomNumberGenerator.GetBytes(ValueBytes)));
+        }
+
+        async Task<long> ReadReplayEntriesAsync()
+        {
+            using JsonDocument status = JsonDocument.Parse(await http.GetStringAsync(new Uri(address + "/v1/status")));
+            JsonElement peer = status.RootElement.GetProperty("groups")[0].GetProperty("peers")[0];
+            long Index(string name) => long.Parse(peer.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
+            return Index("lastIndex") - Index("snapshotIndex");
+        }
     }
 
     /// <summary>Verifies that the restarted silo still has the last key and the last lock.</summary>

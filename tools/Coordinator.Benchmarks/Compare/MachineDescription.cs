@@ -1,4 +1,3 @@
-using System.Globalization;
 using Coordinator.Benchmarks.Etcd;
 using Coordinator.Benchmarks.Rivals;
 
@@ -56,17 +55,8 @@ internal static class MachineDescription
     /// </summary>
     private static double MeasureBusyProcessors()
     {
-        (long totalBefore, long idleBefore) = ReadProcessorTicks();
+        ProcessorTicks before = ProcessorTicks.Read();
         Thread.Sleep(TimeSpan.FromSeconds(1));
-        (long total, long idle) = ReadProcessorTicks();
-        return Environment.ProcessorCount * (1 - ((double)(idle - idleBefore) / (total - totalBefore)));
-    }
-
-    private static (long Total, long Idle) ReadProcessorTicks()
-    {
-        // The columns are user, nice, system, idle, iowait, irq, softirq and steal.
-        long[] ticks = [.. File.ReadLines("/proc/stat").First().Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..9]
-            .Select(text => long.Parse(text, CultureInfo.InvariantCulture))];
-        return (ticks.Sum(), ticks[3]);
+        return Environment.ProcessorCount * (1 - ProcessorTicks.Read().ShareSince(before, ticks => ticks.Idle));
     }
 }

@@ -64,9 +64,11 @@ internal static class SoakBenchmark
     private static async Task<SoakMetricSample[]> SampleAsync(SoakDeployment deployment, CancellationToken stopped)
     {
         DatabaseUsage before = await DatabaseUsage.ReadAsync(deployment.Databases, stopped);
+        ProcessorTicks ticksBefore = ProcessorTicks.Read();
         Task<string[]> loads = Task.WhenAll(deployment.Instances.Select(instance => instance.RequestAsync($"mixed {SampleSeconds}")));
         await deployment.RestartOthersAsync();
         double[][] results = [.. (await loads.WaitAsync(stopped)).Select(line => line.Split(' ').Select(ParseNumber).ToArray())];
+        ProcessorTicks ticksAfter = ProcessorTicks.Read();
         DatabaseUsage after = await DatabaseUsage.ReadAsync(deployment.Databases, stopped);
         return
         [
@@ -78,6 +80,10 @@ internal static class SoakBenchmark
             new("tables MiB", after.TableBytes / Mebibyte),
             new("indexes MiB", after.IndexBytes / Mebibyte),
             new("WAL KiB/s", (after.WalBytes - before.WalBytes) / 1024 / after.SecondsSince(before)),
+            // These readings distinguish a slower product from a slower machine.
+            new("used CPU %", 100 * ticksAfter.ShareSince(ticksBefore, ticks => ticks.Used)),
+            new("disk wait %", 100 * ticksAfter.ShareSince(ticksBefore, ticks => ticks.IoWait)),
+            new("stolen CPU %", 100 * ticksAfter.ShareSince(ticksBefore, ticks => ticks.Stolen)),
         ];
     }
 
