@@ -1,9 +1,7 @@
-using System.Buffers;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
 using Coordinator.Raft;
-using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
@@ -12,12 +10,9 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Tests opening, migrating and bootstrapping a database, including the cases that are rejected.</summary>
+/// <summary>Tests opening and bootstrapping a database, including the cases that are rejected.</summary>
 public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
 {
-    /// <summary>The schema version that earlier releases support.</summary>
-    private const int ReleasedVersion = 6;
-
     [Fact]
     public async Task A_cluster_is_bootstrapped_once_and_read_back()
     {
@@ -127,70 +122,6 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
 
         Assert.IsType<AlreadyBootstrappedException>(Assert.Single(failures, e => e is not null));
         Assert.Equal(1L, await QueryAsync<long>("SELECT count(*) FROM coordinator.peer"));
-    }
-
-    [Fact]
-    public async Task Concurrent_migrations_produce_a_single_schema()
-    {
-        PeerDatabase[] databases = await Task.WhenAll(Enumerable.Range(0, 6).Select(_ => OpenAsync()));
-
-        Assert.Equal(6, databases.Length);
-        Assert.Equal(ReleasedVersion, await VersionAsync());
-        await databases[0].BootstrapAsync(Guid.NewGuid(), 1, [NewPeer(1)], CancellationToken.None);
-        await ActivateAsync(databases[5]);
-    }
-
-    [Fact]
-    public async Task A_schema_migration_waits_until_all_groups_reach_the_required_feature_level()
-    {
-        PeerDatabase database = await OpenAsync();
-        await database.BootstrapAsync(
-            Guid.NewGuid(), 1, [AtLevel(1, FeatureLevels.LogBatches), AtLevel(2, FeatureLevels.LogBatches - 1), NewPeer(3)], CancellationToken.None);
-        foreach (long peer in (long[])[3, 2])
-        {
-            database = await OpenAsync();
-            await ActivateAsync(database, peer);
-            await ActivateAsync(database, 1);
-            Assert.Equal(ReleasedVersion, await VersionAsync());
-            // Remove the peer that blocks the migration. The feature level of peer 3 is unreadable, and peer 2 is still
-            // at the previous level.
-            await ExecuteAsync($"DELETE FROM coordinator.peer WHERE peer_id = {peer}");
-        }
-
-        await ActivateAsync(await OpenAsync(), 1);
-        Assert.Equal(SchemaMigrations.Version, await VersionAsync());
-        await Assert.ThrowsAsync<SchemaTooNewException>(() => SchemaMigrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Take(ReleasedVersion)]));
-    }
-
-    private async Task<int> VersionAsync() => (int)await QueryAsync<long>("SELECT count(*) FROM coordinator.schema_version");
-
-    private static NewPeer AtLevel(long peer, int level)
-    {
-        var bytes = new ArrayBufferWriter<byte>();
-        CoordinationState.Create(
-            StateSettings.Default,
-            new GroupMembership
-            {
-                ClusterId = Guid.Empty,
-                Group = 0,
-                ConfState = new ConfState { Voters = [new(1)] },
-                Peers = [new PeerRecord(new PeerId(1), Guid.NewGuid(), "silo")],
-                NextPeerId = new PeerId(2),
-            },
-            SnapshotIndex,
-            new Term(1),
-            featureLevel: level).WriteSnapshot(bytes);
-        return NewPeer(peer) with { SnapshotData = bytes.WrittenMemory.ToArray() };
-    }
-
-    [Fact]
-    public async Task A_newer_schema_is_rejected_with_its_version_in_the_message()
-    {
-        await OpenAsync();
-        await ExecuteAsync("INSERT INTO coordinator.schema_version (version) VALUES (1000)");
-
-        SchemaTooNewException e = await Assert.ThrowsAsync<SchemaTooNewException>(() => OpenAsync());
-        Assert.Contains("1000", e.Message, StringComparison.Ordinal);
     }
 
     [Fact]

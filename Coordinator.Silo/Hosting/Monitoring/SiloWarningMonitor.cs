@@ -306,7 +306,7 @@ internal sealed class SiloWarningMonitor(
             found.Add(Warning(
                 "OldSnapshot",
                 $"A database session, replication slot or standby holds a snapshot that is {DurationFormat.Of(health.OldestSnapshotAge!.Value)} old. "
-                + $"Writes slow down until the snapshot is released."));
+                + $"The tables grow until the snapshot is released."));
         }
         if (ClockOffset.IsExcessive(health.ClockOffset))
             found.Add(Warning("ClocksDiffer", $"The database server's clock differs from this machine's by {DurationFormat.Of(health.ClockOffset!.Value)}."));

@@ -13,6 +13,7 @@ internal static class EmptiedSchemaDetector
     internal static readonly string[] ColumnOfStep =
     [
         "cluster.cluster_id", "peer_addition.nonce", "silo.silo_id", "peer_addition.replaces", "peer.sightings", "restored.what", "log_batch.data",
+        "peer.generation",
     ];
 
     public static async Task<bool> IsEmptiedAsync(NpgsqlConnection connection, CancellationToken cancellationToken)

@@ -223,6 +223,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
 
     private WriteOutcome[] Send(IReadOnlyList<PeerWrite> writes)
     {
+        PeerRowGenerations.AdvanceIfDue(_connection, writes);
         WriteOutcome[] outcomes;
         if (writes.Count <= FastLogAppendStatements.MaxPeers
             && writes.Select(_tails.AfterAppend).OfType<long>().ToArray() is { } lastIndexes && lastIndexes.Length == writes.Count)

@@ -151,7 +151,7 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
             $"""
             DO $$ BEGIN
                 PERFORM pg_terminate_backend(pid) FROM pg_stat_get_activity(NULL)
-                WHERE backend_xid = (SELECT xmax FROM coordinator.peer WHERE group_id = {key.Group} AND peer_id = {key.Peer.Value})
+                WHERE backend_xid IN (SELECT xmax FROM coordinator.peer WHERE group_id = {key.Group} AND peer_id = {key.Peer.Value})
                   AND wait_event_type = 'Client' AND state_change < now() - make_interval(secs => {connections.Writes.Min.TotalSeconds * 2 / 3});
             EXCEPTION WHEN insufficient_privilege THEN NULL;
             END $$

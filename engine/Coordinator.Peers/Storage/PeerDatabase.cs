@@ -15,6 +15,7 @@ public sealed class PeerDatabase : IAsyncDisposable
 {
     private readonly DatabaseConnectionPool _connections;
     private readonly ILogger _log;
+    private readonly PostUpgradeSchemaMigrator _schema;
     private readonly PeerActivationStore _activations;
     private readonly PeerDatabaseOptions _options;
     private readonly DatabaseHealthMonitor _monitor;
@@ -26,7 +27,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         _connections = connections;
         _options = options;
         _log = log;
-        _activations = new PeerActivationStore(connections, new PostUpgradeSchemaMigrator(connections, schemaVersion, log), log);
+        _schema = new PostUpgradeSchemaMigrator(connections, schemaVersion, log);
+        _activations = new PeerActivationStore(connections, _schema, log);
         _writer = new BatchingPeerWriter(connections, options, Threads, log);
         _epochs = new PeerEpochReader(connections, Threads, log);
         _monitor = new DatabaseHealthMonitor(connections, options, health => HealthChanged?.Invoke(health), log);
@@ -397,6 +399,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>Completes the queued writes and closes the database. Later writes fail.</summary>
     public async ValueTask DisposeAsync()
     {
+        _schema.Dispose();
         await _monitor.DisposeAsync();
         await _writer.DisposeAsync();
         await _epochs.DisposeAsync();

@@ -18,7 +18,7 @@ internal sealed record PeerRow(
 {
     /// <summary>Reads and verifies a peer's row.</summary>
     /// <returns><see langword="null"/> if the row does not exist.</returns>
-    /// <exception cref="CorruptRowException">A checksum is wrong, or the columns are inconsistent.</exception>
+    /// <exception cref="CorruptRowException">A checksum is wrong, or the data is inconsistent.</exception>
     public static async Task<PeerRow?> ReadAsync(NpgsqlConnection connection, PeerKey key)
     {
         await using var command = new NpgsqlCommand(
@@ -48,7 +48,7 @@ internal sealed record PeerRow(
                 reader.GetInt32(14), reader.GetInt64(15)),
             ObservedPeerPositionsCodec.Decode(key, reader.GetFieldValue<byte[]>(17)));
         row.Verify(reader.GetInt32(1), reader.GetInt32(7), reader.GetInt32(9), reader.GetInt32(16));
-        return row;
+        return await reader.ReadAsync() ? throw new CorruptRowException($"table peer, peer {key}: more than one row") : row;
     }
 
     private void Verify(int identity, int state, int log, int snapshot)

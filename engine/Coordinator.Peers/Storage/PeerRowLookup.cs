@@ -3,8 +3,8 @@ namespace Coordinator.Peers.Storage;
 /// <summary>The SQL with which frequent statements find one row of the table <c>peer</c>.</summary>
 /// <remarks>
 /// While another transaction holds a snapshot, every write leaves a version of the row that cannot be removed, and an
-/// ordinary lookup visits them all. The newest version is usually the last in the index, so this lookup scans backward
-/// and stops there. An equality in place of BETWEEN would let the planner drop the order.
+/// ordinary lookup visits them all. This lookup scans the index backward and stops at the current version, which is in
+/// the highest generation, and usually its last. An equality in place of BETWEEN would let the planner drop the order.
 /// </remarks>
 internal static class PeerRowLookup
 {

@@ -7,7 +7,7 @@ namespace Coordinator.Peers.Storage;
 /// <summary>Inserts and deletes the rows of a peer.</summary>
 /// <remarks>
 /// Invariant: a peer row is inserted only by the bootstrap or when a new peer is added, in one transaction with its
-/// first snapshot (safety rule 1).
+/// first snapshot (safety rule 1). A peer has at most one row.
 /// </remarks>
 internal static class PeerRowStore
 {
@@ -31,28 +31,43 @@ internal static class PeerRowStore
         NpgsqlConnection connection, NewPeer peer, PeerAddition? addition, ClusterJoinRecord? joins = null)
     {
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
-        try
+        if (joins is not null)
         {
-            if (joins is not null)
-            {
-                await ClusterBootstrapStore.InsertAsync(connection, joins.ClusterId, joins.Groups);
-                await DatabaseOwnerStore.WriteBootstrapAsync(connection, joins.Silo);
-            }
-
-            await InsertAsync(connection, [peer]);
-            if (addition is not null)
-            {
-                await PeerAdditionStore.WriteAsync(connection, addition);
-            }
+            await ClusterBootstrapStore.InsertAsync(connection, joins.ClusterId, joins.Groups);
+            await DatabaseOwnerStore.WriteBootstrapAsync(connection, joins.Silo);
         }
-        catch (PostgresException e) when (e is { SqlState: PostgresErrorCodes.UniqueViolation, TableName: "peer" })
+
+        if (!await TryInsertAsync(connection, peer))
         {
             await transaction.RollbackAsync();
             throw new PeerExistsException(peer.Key, (await PeerRow.ReadAsync(connection, peer.Key))?.StorageId);
         }
 
+        if (addition is not null)
+        {
+            await PeerAdditionStore.WriteAsync(connection, addition);
+        }
+
         await transaction.CommitAsync();
         return true;
+    }
+
+    // The primary key rejects another row of the first generation, also one that is inserted concurrently. A row of a
+    // later generation was therefore committed before this insert, and the count sees it.
+    private static async Task<bool> TryInsertAsync(NpgsqlConnection connection, NewPeer peer)
+    {
+        try
+        {
+            await InsertAsync(connection, [peer]);
+        }
+        catch (PostgresException e) when (e is { SqlState: PostgresErrorCodes.UniqueViolation, TableName: "peer" })
+        {
+            return false;
+        }
+
+        await using NpgsqlCommand isAlone = new("SELECT count(*) = 1 FROM coordinator.peer WHERE group_id = $1 AND peer_id = $2", connection);
+        isAlone.Add(peer.Key.Group).Add(peer.Key.Peer.Value);
+        return await isAlone.ExecuteScalarAsync() is true;
     }
 
     /// <summary>

@@ -1,6 +1,7 @@
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
+using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
@@ -10,9 +11,9 @@ namespace Coordinator.Peers.Storage;
 /// </summary>
 /// <remarks>
 /// Invariant: a failed migration never prevents a peer from starting. The previous schema still works, and a later
-/// activation retries the migration.
+/// activation retries the migration. A migration that another transaction blocked is also retried every minute.
 /// </remarks>
-internal sealed class PostUpgradeSchemaMigrator(DatabaseConnectionPool connections, int version, ILogger log)
+internal sealed class PostUpgradeSchemaMigrator(DatabaseConnectionPool connections, int version, ILogger log) : IDisposable
 {
     /// <summary>
     /// The minimum time between migration attempts. Each attempt reads the feature level of every peer. Without this
@@ -24,6 +25,9 @@ internal sealed class PostUpgradeSchemaMigrator(DatabaseConnectionPool connectio
     private volatile int _version = version;
     private Task? _try;
     private long _triedAt;
+    private ITimer? _retry;
+    private int _postponements;
+    private bool _isDisposed;
 
     public Task TakeAsync(LoadedPeer peer)
     {
@@ -33,12 +37,44 @@ internal sealed class PostUpgradeSchemaMigrator(DatabaseConnectionPool connectio
             return Task.CompletedTask;
         lock (_gate)
         {
-            if (_try is null || (_try.IsCompleted && connections.Time.GetElapsedTime(_triedAt) > Pause))
+            return _try is null || connections.Time.GetElapsedTime(_triedAt) > Pause ? Start(level) : _try;
+        }
+    }
+
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _isDisposed = true;
+            _retry?.Dispose();
+        }
+    }
+
+    /// <summary>Starts an attempt unless one is running.</summary>
+    private Task Start(int level)
+    {
+        lock (_gate)
+        {
+            if (!_isDisposed && _try is not { IsCompleted: false })
             {
                 _triedAt = connections.Time.GetTimestamp();
                 _try = connections.RunInBackground(() => TryAsync(level));
             }
-            return _try;
+            return _try ?? Task.CompletedTask;
+        }
+    }
+
+    private void RetryLater(int level, string reason)
+    {
+        lock (_gate)
+        {
+            // A first conflict is normal, because other peers can still be loading. A lasting one is reported once.
+            if (++_postponements == 2)
+                StorageLogMessages.SchemaNotRaised(log, reason);
+            else
+                StorageLogMessages.SchemaMigrationPostponed(log, reason);
+            _retry?.Dispose();
+            _retry = _isDisposed ? null : connections.Time.CreateTimer(_ => Start(level), null, Pause, Timeout.InfiniteTimeSpan);
         }
     }
 
@@ -68,9 +104,14 @@ internal sealed class PostUpgradeSchemaMigrator(DatabaseConnectionPool connectio
             if (now != found)
                 StorageLogMessages.SchemaRaised(log, found, now);
         }
+        catch (Exception e) when (e is PostgresException { SqlState: PostgresErrorCodes.LockNotAvailable or PostgresErrorCodes.QueryCanceled }
+            || (_postponements > 0 && DatabaseConnectionPool.IsFault(e)))
+        {
+            RetryLater(level, e.Message);
+        }
         catch (Exception e) when (e is InvalidDataException || DatabaseConnectionPool.IsFault(e))
         {
-            StorageLogMessages.SchemaNotRaised(log, _version, e.Message);
+            StorageLogMessages.SchemaNotRaised(log, e.Message);
         }
     }
 }

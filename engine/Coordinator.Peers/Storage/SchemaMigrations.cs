@@ -8,7 +8,10 @@ internal static class SchemaMigrations
 {
     /// <summary>The steps in order. Step <c>i</c> migrates from version <c>i</c> to version <c>i + 1</c>.</summary>
     public static readonly IReadOnlyList<SchemaMigrationStep> Steps =
-        [new(Version1), new(Version2), new(Version3), new(Version4), new(Version5), new(Version6), new(Version7, FeatureLevels.LogBatches)];
+    [
+        new(Version1), new(Version2), new(Version3), new(Version4), new(Version5), new(Version6),
+        new(Version7, FeatureLevels.LogBatches), new(Version8, FeatureLevels.PeerRowGenerations),
+    ];
 
     public static int Version => Steps.Count;
 
@@ -175,6 +178,44 @@ internal static class SchemaMigrations
         COMMENT ON TABLE coordinator.log_batch IS 'Entries that were written together; those from first_index to last_index count.';
         COMMENT ON COLUMN coordinator.log_batch.entries IS 'How many count: so a damaged index is found.';
         COMMENT ON VIEW coordinator.log_entry IS 'A row for each entry of log and log_batch, for people to read.';
+        """;
+
+    // PeerRowGenerations explains the new key. A trigger would need a function, and that would prevent
+    // pg_restore --clean of an earlier dump. The step fails, to be retried later, in these cases:
+    // - An older write transaction is running. PostgreSQL would ignore the new index until that transaction ends.
+    // - The table is locked, for example by pg_dump. Writes would queue behind the step.
+    // - The index takes too long to build, because an old snapshot has bloated the table. Writes would time out.
+    private const string Version8 =
+        """
+        SET LOCAL lock_timeout = '100ms';
+
+        DO $$ DECLARE own xid8 := pg_current_xact_id(); deadline timestamptz := clock_timestamp() + '100 ms'; BEGIN
+            IF EXISTS (SELECT FROM coordinator.peer) THEN
+                WHILE pg_snapshot_xmin(pg_current_snapshot()) < own LOOP
+                    IF clock_timestamp() > deadline THEN
+                        RAISE lock_not_available USING MESSAGE = 'a write transaction on the PostgreSQL server did not end within 100 ms';
+                    END IF;
+                    PERFORM pg_sleep(0.005);
+                END LOOP;
+                SET LOCAL statement_timeout = '1s';
+            END IF;
+        END $$;
+
+        ALTER TABLE coordinator.peer
+            ADD COLUMN generation bigint NOT NULL DEFAULT 0,
+            DROP CONSTRAINT peer_pkey,
+            ADD PRIMARY KEY (group_id, peer_id, generation);
+
+        SET LOCAL statement_timeout = 0;
+
+        -- A published table whose replica identity names the dropped index would reject every update.
+        DO $$ BEGIN
+            IF (SELECT relreplident = 'i' FROM pg_class WHERE oid = 'coordinator.peer'::regclass) THEN
+                ALTER TABLE coordinator.peer REPLICA IDENTITY DEFAULT;
+            END IF;
+        END $$;
+
+        COMMENT ON COLUMN coordinator.peer.generation IS 'Limits the old row versions that share a primary key. A peer has one row.';
         """;
 }
 

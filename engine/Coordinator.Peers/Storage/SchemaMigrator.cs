@@ -91,12 +91,12 @@ internal static class SchemaMigrator
                     """);
             }
 
-            await ExecuteAsync(connection, steps[version].Sql);
+            // The step and its commit share a round trip. Otherwise, a process that stalls between them would keep the
+            // step's table locks, and block the writes of all other processes.
             version++;
-            await ExecuteAsync(connection, $"INSERT INTO coordinator.schema_version (version) VALUES ({version})");
+            await ExecuteAsync(connection, $"{steps[from].Sql}; INSERT INTO coordinator.schema_version (version) VALUES ({version}); COMMIT");
         }
 
-        await transaction.CommitAsync();
         return version;
     }
 

@@ -65,7 +65,7 @@ internal static partial class StorageLogMessages
 
     [LoggerMessage(2014, LogLevel.Warning,
         "A session, replication slot or standby has held a snapshot in this database for {Age} (threshold {Alarm}). "
-        + "Writes slow down until the snapshot is released")]
+        + "The tables grow until the snapshot is released")]
     public static partial void OldSnapshot(ILogger log, string age, string alarm);
 
     [LoggerMessage(2019, LogLevel.Warning,
@@ -99,6 +99,9 @@ internal static partial class StorageLogMessages
     [LoggerMessage(2023, LogLevel.Debug, "Migrated the database schema from version {Found} to {Version}")]
     public static partial void SchemaRaised(ILogger log, int found, int version);
 
-    [LoggerMessage(2024, LogLevel.Warning, "Failed to migrate the database schema. It stays at version {Version} until the next peer activation: {Reason}")]
-    public static partial void SchemaNotRaised(ILogger log, int version, string reason);
+    [LoggerMessage(2024, LogLevel.Warning, "Failed to migrate the database schema. The current schema stays in use until the next attempt: {Reason}")]
+    public static partial void SchemaNotRaised(ILogger log, string reason);
+
+    [LoggerMessage(2026, LogLevel.Debug, "Postponed a schema migration for a minute: {Reason}")]
+    public static partial void SchemaMigrationPostponed(ILogger log, string reason);
 }

@@ -55,7 +55,7 @@ internal sealed class GroupGauges : IDisposable
         OfDatabase("coordinator.database.usable", "{database}", "1 if this server's databases passed their last health check, otherwise 0.",
             health => health is { Available: true, Refusals.Count: 0 } ? 1 : 0);
         OfDatabase("coordinator.database.snapshot.age",
-            "s", "The age of the oldest open MVCC snapshot in this server's databases. An old snapshot slows down writes.",
+            "s", "The age of the oldest open MVCC snapshot in this server's databases. An old snapshot prevents vacuuming.",
             health => (health.OldestSnapshotAge ?? TimeSpan.Zero).TotalSeconds);
         OfDatabase("coordinator.database.clock.offset", "s", "A lower bound on how far the database servers' clocks are ahead of this machine's clock.",
             health => health.ClockOffset?.TotalSeconds);

@@ -164,6 +164,9 @@ public static class FeatureLevels
     /// </summary>
     internal const int SettingsArchive = 12;
 
+    /// <summary>The level from which an old transaction in the database does not slow down a peer's writes.</summary>
+    internal const int PeerRowGenerations = 12;
+
     /// <summary>The highest level that this version supports.</summary>
     public const int Known = QuorumMembership;
 
