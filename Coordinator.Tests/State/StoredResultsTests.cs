@@ -21,7 +21,7 @@ public sealed class StoredResultsTests
         StateGroup few = WithResults(1), many = WithResults(500);
         Assert.InRange(many.State.Freeze().BeginningBytes, 1, few.State.Freeze().BeginningBytes + 1);
 
-        TimeSpan ofFew = ThreadCpuTime.Of(() => Compare(few)), ofMany = ThreadCpuTime.Of(() => Compare(many));
+        TimeSpan ofFew = TimeOfHash(few), ofMany = TimeOfHash(many);
         Assert.True(ofMany < 10 * ofFew, $"{ofMany.TotalMilliseconds} ms with many results, {ofFew.TotalMilliseconds} ms with few");
     }
 
@@ -47,11 +47,8 @@ public sealed class StoredResultsTests
         }
     }
 
-    private static void Compare(StateGroup group)
-    {
-        for (int i = 0; i < 20; i++)
-            group.State.ContentsHash();
-    }
+    // Uses the fastest run, because an allocation can make this thread collect the garbage of all running tests.
+    private static TimeSpan TimeOfHash(StateGroup group) => Enumerable.Range(0, 20).Min(_ => ThreadCpuTime.Of(() => group.State.ContentsHash()));
 
     private static byte[] Bytes(FrozenState frozen)
     {
