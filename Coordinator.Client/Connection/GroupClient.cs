@@ -42,10 +42,8 @@ internal sealed class GroupClient : IAsyncDisposable
         cancellationToken.ThrowIfCancellationRequested();
         try
         {
-            // Enforce the limit on open requests here, so that excess calls cannot accumulate in the loop's queue. The
-            // state machine enforces the limit for acquire requests, because only the state machine knows which acquire
-            // requests count toward the limit.
-            if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _maxOpenCalls && !operation.BypassesRequestLimit)
+            // Enforce the limit on open requests here, so that excess calls cannot accumulate in the loop's queue.
+            if (!operation.BypassesRequestLimit && Interlocked.Increment(ref _openCalls) > _maxOpenCalls)
                 throw TooMany();
             Activity? span = ClientSpanFactory.Begin(operation);
             CallResult? completion = null;
@@ -61,7 +59,7 @@ internal sealed class GroupClient : IAsyncDisposable
         }
         finally
         {
-            if (operation is not AcquireOperation)
+            if (!operation.BypassesRequestLimit)
                 Interlocked.Decrement(ref _openCalls);
         }
     }

@@ -157,6 +157,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
 
     public override bool ExpectsPromptResponse => IsTry;
 
+    // LocalWaitQueues makes excess acquire requests wait in the client instead.
+    public override bool BypassesRequestLimit => true;
+
     public override TimeSpan NextDue
     {
         get

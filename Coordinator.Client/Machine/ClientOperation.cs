@@ -85,7 +85,8 @@ internal abstract class ClientOperation : ITimerHeapItem
 
     /// <summary>
     /// Whether the operation is exempt from the limit on open requests. Releases are exempt because other callers wait
-    /// for them. Lease renewals are exempt because a delay could let the lease expire.
+    /// for them. Lease renewals are exempt because a delay could let the lease expire. Exempt operations are not
+    /// counted either, because a burst of them would otherwise cause other requests to be rejected.
     /// </summary>
     public virtual bool BypassesRequestLimit => false;
 

@@ -4,8 +4,7 @@ namespace Coordinator.Client.Machine;
 
 /// <summary>
 /// Tracks the callers that are waiting for a response. Invariants: each caller is completed exactly once, and the
-/// number of open requests does not exceed the configured limit. Acquire requests do not count toward that limit,
-/// because <see cref="LocalWaitQueues"/> makes excess requests wait in the client instead.
+/// number of open requests does not exceed the configured limit.
 /// </summary>
 internal sealed class WaitingCallers(ClientStateMachineOptions options, PendingClientEffects effects)
 {
@@ -17,7 +16,7 @@ internal sealed class WaitingCallers(ClientStateMachineOptions options, PendingC
     public bool Add(ClientOperation operation, object caller)
     {
         operation.Caller = caller;
-        return operation is AcquireOperation || ++_requests <= options.MaxOpenRequests || operation.BypassesRequestLimit;
+        return operation.BypassesRequestLimit || ++_requests <= options.MaxOpenRequests;
     }
 
     /// <summary>Completes the operation's caller if it is still waiting.</summary>
@@ -26,7 +25,7 @@ internal sealed class WaitingCallers(ClientStateMachineOptions options, PendingC
         if (operation.Caller is not { } caller)
             return;
         operation.Caller = null;
-        if (operation is not AcquireOperation)
+        if (!operation.BypassesRequestLimit)
             _requests--;
         effects.Add(new ClientEffect.Completed(caller, completion));
     }

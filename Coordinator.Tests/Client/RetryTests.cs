@@ -120,6 +120,19 @@ public sealed class RetryTests
     }
 
     [Fact]
+    public void An_open_release_neither_uses_nor_frees_a_place_within_the_open_request_limit()
+    {
+        ClientStateMachineHost host = new(maxOpenRequests: 1);
+        var (holding, _) = host.AcquireNow();
+        host.Submit(new ReleaseOperation(holding));
+        ClientFrame release = host.Take(Command.OperationOneofCase.ReleaseLock);
+
+        Assert.False(host.Completed.ContainsKey(host.Submit(Put())));
+        host.Respond(release, Outcome.Released);
+        Assert.IsType<CallResult.Rejected>(host.Completed[host.Submit(Put())]);
+    }
+
+    [Fact]
     public void A_lock_can_be_downgraded_and_released_even_at_the_open_request_limit()
     {
         ClientStateMachineHost host = new(maxOpenRequests: 1);
