@@ -92,8 +92,8 @@ public sealed class CoordinatorClientOptions
     /// <value>From 1 to 1,024. The default is 1,024.</value>
     /// <remarks>
     /// Acquire requests that wait at the server are counted separately, with the same limit. Acquire requests beyond
-    /// that limit wait in the client. Such a request still succeeds if the requested lock is free. Releases and lease
-    /// renewals are not counted.
+    /// that limit wait in the client. Such a request still succeeds if the requested lock is free. Releases, lease
+    /// renewals, and updates and checks of a held lock are not counted.
     /// </remarks>
     public int MaxOpenRequests { get; set; } = 1024;
 

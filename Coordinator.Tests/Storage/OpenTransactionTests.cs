@@ -86,18 +86,43 @@ public sealed class OpenTransactionTests(PostgresServer server) : StorageTest(se
         Assert.Equal(6, (await ActivateAsync(database)).Entries.Count);
     }
 
-    [Fact]
-    public async Task A_second_row_of_a_peer_is_reported_as_damage()
+    [Theory]
+    [InlineData("epoch = epoch")]
+    [InlineData("epoch = epoch - 1, storage_id = gen_random_uuid()")]
+    public async Task A_second_row_that_is_not_an_earlier_state_of_the_peer_is_kept_and_reported_as_damage(string change)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await ExecuteAsync(
-            """
+            $"""
             CREATE TEMPORARY TABLE copied AS SELECT * FROM coordinator.peer WHERE peer_id = 1;
-            UPDATE copied SET generation = 1;
+            UPDATE copied SET generation = 1, {change};
             INSERT INTO coordinator.peer SELECT * FROM copied
             """);
 
         Assert.IsType<ActivationResult.Corrupt>(await database.ActivateAsync(Key(1), "test", CancellationToken.None));
+        Assert.Equal(2, await QueryAsync<long>("SELECT count(*) FROM coordinator.peer WHERE peer_id = 1"));
+    }
+
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public async Task A_peer_continues_after_an_earlier_state_of_its_row_is_restored_next_to_it(bool isSameEpoch, bool reactivates)
+    {
+        PeerDatabase database = await OpenBootstrappedAsync();
+        await ExecuteAsync("CREATE TEMPORARY TABLE dump AS SELECT * FROM coordinator.peer WHERE peer_id = 1");
+        LoadedPeer peer = await WriteAcrossGenerationAsync(database);
+
+        await ExecuteAsync($"UPDATE dump SET epoch = {(isSameEpoch ? peer.Epoch : peer.Epoch - 1)}; INSERT INTO coordinator.peer SELECT * FROM dump");
+
+        Assert.Equal([Key(1), Key(2), Key(3)], (await database.ReadClusterAsync(CancellationToken.None))!.Peers.Select(stored => stored.Key));
+        Assert.Equal(peer.Epoch, (await database.ReadEpochAsync(peer.Key))?.EpochOf(peer.Key));
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 7, null, Entry(SnapshotIndex + 7))));
+        ActivationResult result = reactivates
+            ? await database.ReactivateAsync(peer.Key, peer.Epoch, peer.WriteSeq + 7, "test", CancellationToken.None)
+            : await database.ActivateAsync(peer.Key, "test", CancellationToken.None);
+        Assert.Equal(7, Assert.IsType<ActivationResult.Activated>(result).Peer.Entries.Count);
     }
 
     /// <summary>Activates peer 1, and runs six writes of which the fourth starts a generation.</summary>

@@ -11,7 +11,8 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal static class ClusterBootstrapStore
 {
-    private const string PeersQuery = "SELECT group_id, peer_id, storage_id, identity_checksum FROM coordinator.peer";
+    // A restore can leave a copy of a row until the peer's next activation (see PeerRowGenerations).
+    private const string PeersQuery = "SELECT DISTINCT group_id, peer_id, storage_id, identity_checksum FROM coordinator.peer";
 
     public static async Task<StoredCluster?> ReadAsync(NpgsqlConnection connection)
     {

@@ -156,6 +156,7 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
             EXCEPTION WHEN insufficient_privilege THEN NULL;
             END $$
             """));
+        batch.BatchCommands.Add(new NpgsqlBatchCommand(PeerRowGenerations.DeleteEarlierCopiesSql(key)));
         batch.BatchCommands.Add(new NpgsqlBatchCommand(update));
         return batch;
     }

@@ -48,7 +48,9 @@ internal sealed record PeerRow(
                 reader.GetInt32(14), reader.GetInt64(15)),
             ObservedPeerPositionsCodec.Decode(key, reader.GetFieldValue<byte[]>(17)));
         row.Verify(reader.GetInt32(1), reader.GetInt32(7), reader.GetInt32(9), reader.GetInt32(16));
-        return await reader.ReadAsync() ? throw new CorruptRowException($"table peer, peer {key}: more than one row") : row;
+        return await reader.ReadAsync()
+            ? throw new CorruptRowException($"table peer, peer {key}: more than one row, possibly from a restore into a database that was not empty")
+            : row;
     }
 
     private void Verify(int identity, int state, int log, int snapshot)

@@ -7,7 +7,7 @@ namespace Coordinator.Peers.Storage;
 /// <remarks>
 /// An old transaction keeps every version of the row. Whenever a write starts a new page, PostgreSQL's uniqueness check
 /// visits all versions that have the same key. From schema 8, the key includes a generation that has no other meaning.
-/// <see cref="PeerRowStore"/> ensures that a peer still has only one row.
+/// <see cref="PeerRowStore"/> never inserts a second row for a peer.
 /// </remarks>
 internal static class PeerRowGenerations
 {
@@ -23,6 +23,18 @@ internal static class PeerRowGenerations
             batch.BatchCommands.Add(new NpgsqlBatchCommand(SqlOf(write)));
         batch.CountBlocking();
     }
+
+    /// <summary>Returns the statement that deletes earlier states of a peer's row, which a restore has added.</summary>
+    /// <remarks>
+    /// The primary key does not reject a row of another generation, so a dump can be loaded next to the current row,
+    /// for example while an application's dropped table is restored. Any other second row is reported as damage.
+    /// </remarks>
+    public static string DeleteEarlierCopiesSql(PeerKey key) => FormattableString.Invariant(
+        $"""
+        DELETE FROM coordinator.peer earlier USING coordinator.peer later
+        WHERE earlier.group_id = {key.Group} AND earlier.peer_id = {key.Peer.Value} AND later.group_id = {key.Group} AND later.peer_id = {key.Peer.Value}
+          AND earlier.storage_id = later.storage_id AND (earlier.epoch, earlier.write_seq) < (later.epoch, later.write_seq)
+        """);
 
     private static bool IsDue(PeerWrite write) => write.WriteSeq % WritesPerGeneration == 0;
 
