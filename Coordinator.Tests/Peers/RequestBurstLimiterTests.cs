@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
 using Coordinator.Peers;
 using Microsoft.Extensions.Time.Testing;
 
@@ -48,6 +50,25 @@ public sealed class RequestBurstLimiterTests
 
         Assert.Empty(_started);
         Assert.All(Send(session: 1, count: 2 * RequestBurstLimiter.MaxLimit), request => Assert.True(request.IsCompletedSuccessfully));
+    }
+
+    [Fact]
+    public void The_revocation_of_a_write_takes_its_turn_but_a_release_does_not_wait()
+    {
+        Assert.True(RequestBurstLimiter.AppliesTo(new AbandonRequestOperation(requestId: 1).CreateCommand(TimeSpan.Zero)));
+        Assert.False(RequestBurstLimiter.AppliesTo(new Command { ReleaseLock = new ReleaseLock { Name = "orders/42" } }));
+    }
+
+    [Fact]
+    public async Task A_cancellation_does_not_wait_behind_the_other_requests_of_its_session()
+    {
+        Send(RequestBurstLimiter.SessionOf(new Command { SessionId = 1, PutConfig = new PutConfig() }), count: 3 * RequestBurstLimiter.MinLimit);
+        Send(RequestBurstLimiter.SessionOf(new Command { SessionId = 1, CancelWait = new CancelWait() }), count: 1, first: -1);
+
+        (await NextRoundTripAsync()).SetResult(true);
+        await NextRoundTripAsync();
+
+        Assert.Equal([0, -1, 1], _started.Take(3));
     }
 
     [Fact]

@@ -187,14 +187,18 @@ public sealed class WireLimitTests : IAsyncLifetime
         Assert.Equal(returns.Select(command => command.OperationCase), _silo.Group.Proposed.TakeLast(returns.Length).Select(command => command.OperationCase));
     }
 
-    [Fact]
-    public async Task Reaching_the_open_request_limit_does_not_block_a_release()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Reaching_the_open_request_limit_does_not_block_a_release(bool areCancellations)
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
         TaskCompletionSource<CommandAnswer> gate = new(TaskCreationOptions.RunContinuationsAsynchronously);
         _silo.Group.Executing = (command, _) => command.ReleaseLock is null ? gate.Task : Task.FromResult(new CommandAnswer { Result = new CommandResult() });
-        await client.SendAsync([.. Enumerable.Range(2, 3).Select(i => WireConnectionTests.Put(i, [1]))]);
+        await client.SendAsync([.. Enumerable.Range(2, 3).Select(i => areCancellations
+            ? new ClientFrame { CorrelationId = i, Command = new Command { SessionId = session, CancelWait = new CancelWait { RequestId = i } } }
+            : WireConnectionTests.Put(i, [1]))]);
 
         ServerFrame released = await client.RequestAsync(new ClientFrame
         {

@@ -11,7 +11,7 @@ namespace Coordinator.Peers;
 /// The limit on open requests is the number that recently completed in one <see cref="Period"/>, so the shared queues
 /// hold about that much work on a fast or a slow server. During a burst, each round trip to the leader starts requests
 /// up to the limit. A request that can wait a day for a lock counts only until the next round trip. Invariant: sessions
-/// take turns, and the queued requests of one session start in the order of their arrival.
+/// take turns, and the requests of one queue (<see cref="SessionOf"/>) start in the order of their arrival.
 /// </remarks>
 /// <param name="reachLeader">Makes a round trip to the leader, and returns whether there is a leader.</param>
 /// <param name="runInBackground">Tracks the task that empties the queue.</param>
@@ -46,14 +46,24 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
     private volatile bool _isBurst;
 
     /// <summary>Exempts the commands that keep or end a grant.</summary>
+    /// <remarks>
+    /// Cancellations take turns. A client cancels each write that times out in this queue, so an exemption would let
+    /// the whole burst through after one request timeout.
+    /// </remarks>
     public static bool AppliesTo(Command command) => command.OperationCase is not (Operation.RenewLease or Operation.ReleaseLease
-        or Operation.ReleaseLock or Operation.DowngradeLock or Operation.CancelWait or Operation.EndSession or Operation.HandOver);
+        or Operation.ReleaseLock or Operation.DowngradeLock or Operation.EndSession or Operation.HandOver);
 
     /// <summary>Exempts local reads, and the query with which a client checks that its server has a quorum.</summary>
     public static bool AppliesTo(Query query) => query is { Serializable: false, GetSession: null };
 
     /// <summary>Returns a command's queue. New clients do not wait behind other sessionless commands.</summary>
-    public static long SessionOf(Command command) => command.CreateSession is null ? command.SessionId : NewSessions;
+    /// <remarks>A session's cancellations have their own queue, because its releases can be waiting for them.</remarks>
+    public static long SessionOf(Command command) => command.OperationCase switch
+    {
+        Operation.CreateSession => NewSessions,
+        Operation.CancelWait => NewSessions - 1 - command.SessionId,
+        _ => command.SessionId,
+    };
 
     /// <summary>Executes a request when it is its turn.</summary>
     /// <param name="canWait">Whether the request can wait for a lock.</param>

@@ -102,10 +102,11 @@ internal enum PendingRequestKind
     /// </summary>
     Wait,
 
-    /// <summary>
-    /// A request that releases a lock or other resource, cancels a waiting acquire request, or renews a lease.
-    /// </summary>
+    /// <summary>A request that releases a lock or other resource, or renews a lease.</summary>
     Return,
+
+    /// <summary>A request that cancels another. It can wait during a burst, and must not block releases.</summary>
+    Cancel,
     KeepAlive,
     Watch,
 }

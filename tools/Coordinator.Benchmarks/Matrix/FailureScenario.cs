@@ -46,7 +46,7 @@ internal sealed record FailureScenario(
             deployment => deployment is { Host: HostKind.Orleans, HasDatabasePerPeer: true }, null, OperatorProcedureRunner.ReplaceAtNewAddressAsync),
         new("rolling-restart", "The servers restart one at a time", Any, null,
             failure => OperatorProcedureRunner.RestartAsync(failure, failure.Cluster.Servers)),
-        new("overload", "Clients offer ten times the capacity for 12 s (measured from the end)", WithDatabase, null, OverloadAsync),
+        new("overload", "Clients offer ten times the capacity for 25 s (measured from the end)", WithDatabase, null, OverloadAsync),
         new("random", "A seeded sequence of short failures, some of which overlap", Any, null, RandomFailureInjector.InjectAsync),
     ];
 

@@ -4,14 +4,15 @@ using Coordinator.Client;
 namespace Coordinator.Benchmarks.Matrix;
 
 /// <summary>
-/// Measures the capacity for puts and locks, and then offers ten times that rate for longer than a session's TTL. It
-/// runs in its own process, so that it does not delay the thread pool of the clients that hold locks.
+/// Measures the capacity for puts and locks, and then offers ten times that rate for over twice the session TTL and
+/// the request timeout. It runs in its own process, so that it does not delay the thread pool of the clients that hold
+/// locks.
 /// </summary>
 internal static class OverloadGenerator
 {
     public const string Command = "matrix-burst";
 
-    private const int Clients = 30, Workers = 120, Factor = 10, CapacitySeconds = 3, BurstSeconds = 12;
+    private const int Clients = 30, Workers = 120, Factor = 10, CapacitySeconds = 3, BurstSeconds = 25;
 
     /// <param name="args">The certificate authority and the token, which can be empty, and the servers' URLs.</param>
     public static async Task<int> RunAsync(string[] args)
