@@ -4,7 +4,7 @@ namespace Coordinator.Client.Machine;
 
 /// <summary>
 /// Tracks the callers that are waiting for a response. Invariants: each caller is completed exactly once, and the
-/// number of open requests does not exceed the configured limit.
+/// number of open requests that are not exempt stays within the configured limit.
 /// </summary>
 internal sealed class WaitingCallers(ClientStateMachineOptions options, PendingClientEffects effects)
 {

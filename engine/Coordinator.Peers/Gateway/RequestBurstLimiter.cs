@@ -47,8 +47,8 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
 
     /// <summary>Exempts the commands that keep or end a grant.</summary>
     /// <remarks>
-    /// Cancellations take turns. A client cancels each write that times out in this queue, so an exemption would let
-    /// the whole burst through after one request timeout.
+    /// Cancellations are not exempt. A client cancels each write that times out in this queue, so an exemption would
+    /// let the whole burst through after one request timeout.
     /// </remarks>
     public static bool AppliesTo(Command command) => command.OperationCase is not (Operation.RenewLease or Operation.ReleaseLease
         or Operation.ReleaseLock or Operation.DowngradeLock or Operation.EndSession or Operation.HandOver);
