@@ -68,12 +68,13 @@ internal sealed class LinkRelay : IAsyncDisposable
     /// <summary>Closes the connections that are currently open.</summary>
     public void Cut()
     {
-        foreach ((Socket dialer, Socket listener) in _open)
+        // A dialer can reconnect while this method runs. Its new connection must remain listed for the next call.
+        foreach ((Socket dialer, Socket listener) in _open.ToArray())
         {
+            _open.TryRemove(dialer, out _);
             dialer.Dispose();
             listener.Dispose();
         }
-        _open.Clear();
     }
 
     public async ValueTask DisposeAsync()
