@@ -53,6 +53,22 @@ public sealed class RequestBurstLimiterTests
     }
 
     [Fact]
+    public async Task A_resent_request_does_not_wait_for_the_turns_of_abandoned_requests()
+    {
+        using CancellationTokenSource abandoned = new();
+        Send(session: 1, count: 3 * RequestBurstLimiter.MinLimit);
+        Task<bool>[] earlier = Send(session: 2, count: RequestBurstLimiter.MinLimit, abandoned: abandoned.Token);
+        await abandoned.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(earlier));
+        Send(session: 2, count: 1, first: -1);
+
+        (await NextRoundTripAsync()).SetResult(true);
+        await NextRoundTripAsync();
+
+        Assert.Equal([0, -1, 1], _started.Take(3));
+    }
+
+    [Fact]
     public void The_revocation_of_a_write_takes_its_turn_but_a_release_does_not_wait()
     {
         Assert.True(RequestBurstLimiter.AppliesTo(new AbandonRequestOperation(requestId: 1).CreateCommand(TimeSpan.Zero)));

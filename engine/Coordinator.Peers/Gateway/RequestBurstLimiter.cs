@@ -222,6 +222,10 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
                 return null;
             }
             Queue<TaskCompletionSource<bool>> requests = _waiting[session];
+            // Abandoned requests use no turn. A client that reconnects would otherwise resend its requests behind an
+            // ever longer queue of their earlier copies.
+            while (requests.Count > 1 && requests.Peek().Task.IsCompleted)
+                requests.Dequeue();
             if (requests.Count > 1)
                 _turns.Enqueue(session);
             else
