@@ -18,10 +18,10 @@ internal sealed class AssignedRequestId(long requestId, CommandOperation operati
 /// </summary>
 /// <remarks>
 /// An acquire request can wait for days, so it must not block the window. Its slot closes as soon as the cluster has
-/// responded to a later request. The acquire request is then <see cref="AcquireOperation.IsDetached">detached</see>.
-/// Detaching is safe even if the request has not reached the Raft log yet. In that case, the cluster rejects the
-/// request as stale. Before acquiring again, the client sends a cancellation to confirm that the request acquired
-/// nothing (safety rule 16).
+/// responded to a later acquire request or write. The request is then
+/// <see cref="AcquireOperation.IsDetached">detached</see>. Detaching is safe even if the request has not reached the
+/// Raft log yet. In that case, the cluster rejects the request as stale. Before acquiring again, the client sends a
+/// cancellation to confirm that the request acquired nothing (safety rule 16).
 /// </remarks>
 internal sealed class RequestIdWindow
 {
@@ -57,7 +57,13 @@ internal sealed class RequestIdWindow
     }
 
     /// <summary>Records that the request has been written to the Raft log.</summary>
-    public void OnCompleted(AssignedRequestId slot) => _highestCompletedId = Math.Max(_highestCompletedId, slot.RequestId);
+    public void OnCompleted(AssignedRequestId slot)
+    {
+        // During a burst, a server lets releases and cancellations overtake the acquire requests that it holds back.
+        // If their responses detached those requests, the cluster would reject them as stale again and again.
+        if (slot.Operation is AcquireOperation or WriteOperation)
+            _highestCompletedId = Math.Max(_highestCompletedId, slot.RequestId);
+    }
 
     // A waiting acquire request is removed from the request window when the cluster has responded to a later request.
     // The acquire request is also removed when the window is full. Otherwise, a window full of waiting requests would

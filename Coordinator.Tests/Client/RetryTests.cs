@@ -149,6 +149,20 @@ public sealed class RetryTests
         host.Take(Command.OperationOneofCase.ReleaseLock);
     }
 
+    [Fact]
+    public void A_release_that_overtakes_a_waiting_acquire_request_does_not_make_it_stale()
+    {
+        var (first, _) = _host.AcquireNow("first");
+        var (second, _) = _host.AcquireNow("second");
+        var (_, _, wait) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
+        _host.Submit(new ReleaseOperation(first));
+        _host.Respond(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+
+        _host.Submit(new ReleaseOperation(second));
+
+        Assert.Equal(wait.Command.RequestId, _host.Take(Command.OperationOneofCase.ReleaseLock).Command.AnsweredBelow);
+    }
+
     [Theory]
     [InlineData(ErrorCode.ValueTooLarge)]
     [InlineData(ErrorCode.KeyNotFound)]
