@@ -146,7 +146,7 @@ internal sealed partial class ClientStateMachine
             }
             TimeSpan dueIn = Earlier(session.Lifetime!.LossDueIn(_clock.Now), _options.WallCheckInterval);
             if (_link.IsReady)
-                dueIn = Earlier(dueIn, KeepAliveSender.DueIn(session, _clock.Now));
+                dueIn = Earlier(dueIn, _keepAliveSender.DueIn(session, _clock.Now));
             next = Earlier(next, _clock.Monotonic + dueIn);
         }
         return next;

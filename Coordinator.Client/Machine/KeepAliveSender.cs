@@ -16,18 +16,20 @@ internal sealed class KeepAliveSender(
 
     /// <summary>
     /// Returns the time until a session's next keep-alive is due. The interval is a third of the session's lifetime,
-    /// measured from the send time of the last confirmed keep-alive. Keep-alives are then repeated until the cluster
-    /// confirms one of them.
+    /// measured from the send time of the last confirmed keep-alive. Keep-alives are then repeated after each ninth of
+    /// the lifetime, until the cluster confirms one of them.
     /// </summary>
-    public static TimeSpan DueIn(Session session, DualClockTimestamp now)
+    /// <remarks>
+    /// An application instance always uses the shorter interval. Its session must outlast a takeover by another
+    /// instance, which first loads the state and can be short of CPU time.
+    /// </remarks>
+    public TimeSpan DueIn(Session session, DualClockTimestamp now)
     {
         if (session.NeedsKeepAliveAfterJump)
             return TimeSpan.Zero;
-        TimeSpan untilThird = session.Lifetime!.Validity / 3 - now.Since(session.Lifetime.Start);
-        if (session.KeepAliveSentAt == TimeSpan.MinValue)
-            return untilThird;
-        TimeSpan untilRetry = session.Lifetime.Validity / 9 - (now.Monotonic - session.KeepAliveSentAt);
-        return untilThird > untilRetry ? untilThird : untilRetry;
+        TimeSpan retryInterval = session.Lifetime!.Validity / 9;
+        TimeSpan untilFirst = (options.LocalServer is null ? session.Lifetime.Validity / 3 : retryInterval) - now.Since(session.Lifetime.Start);
+        return session.KeepAliveSentAt == TimeSpan.MinValue ? untilFirst : Later(untilFirst, retryInterval - (now.Monotonic - session.KeepAliveSentAt));
     }
 
     public void SendDue()

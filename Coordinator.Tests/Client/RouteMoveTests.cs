@@ -116,6 +116,18 @@ public sealed class RouteMoveTests
         Assert.Equal([Own, Primary, Own, Own], _host.Connects);
     }
 
+    [Fact]
+    public void A_session_outlasts_a_slow_takeover_that_begins_just_before_a_keep_alive()
+    {
+        while (_host.Sent.Count == 0)
+            _host.Pass(TimeSpan.FromMilliseconds(10));
+        Assert.NotNull(_host.Take().KeepAlive);
+
+        _host.PassTicking(TimeSpan.FromSeconds(8.5));
+
+        Assert.Empty(_host.Lost);
+    }
+
     private void Route(string? route)
     {
         _server.Route = route;

@@ -41,8 +41,8 @@ internal static class FailoverTimeouts
     public static readonly TimeSpan Takeover = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Returns the timeout of an instance. A failure leaves a session two thirds of its TTL, of which detection takes
-    /// at most half. The lower limit keeps ordinary pauses from causing takeovers.
+    /// Returns the timeout of an instance. Detection takes at most a third of a session's TTL, and leaves the rest for
+    /// the takeover. The lower limit keeps ordinary pauses from causing takeovers.
     /// </summary>
     public static TimeSpan OfInstance(TimeSpan sessionTtl) => TimeSpan.FromMilliseconds((long)Math.Clamp(sessionTtl.TotalMilliseconds / 3, 666, 3_000));
 

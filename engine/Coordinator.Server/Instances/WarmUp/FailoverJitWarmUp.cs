@@ -47,7 +47,8 @@ internal static class FailoverJitWarmUp
             compiler.Compile(marker, nameof(IDurabilityMarker.ReadAsync));
             compiler.Compile(marker, nameof(IDurabilityMarker.WriteAsync));
         }
-        compiler.Compile(typeof(DurabilityMarkerStatements), nameof(DurabilityMarkerStatements.WriteAsync));
+        // The constructor starts the loop that writes the markers.
+        compiler.Compile(typeof(DurabilityMarkerTable), ConstructorInfo.ConstructorName);
         // A standby's gateway has only forwarded requests so far.
         foreach (string request in (string[])[
             nameof(GroupGateway.KeepAliveAsync), nameof(GroupGateway.ExecuteAsync), nameof(GroupGateway.QueryAsync), nameof(GroupGateway.WatchAsync),
