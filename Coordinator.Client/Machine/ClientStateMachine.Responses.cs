@@ -78,8 +78,10 @@ internal sealed partial class ClientStateMachine
             OnOrdered(release, response);
             return;
         }
-        if (!ErrorCodeClassifier.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
-            command.Session!.Window.OnCompleted(command.Slot!);
+        // During a burst, releases and cancellations overtake the acquire requests that a server holds back. Their
+        // responses must not detach those requests, which the cluster would then reject as stale.
+        if (result.Error == ErrorCode.TooManyOpenRequests || (command is AcquireOperation or WriteOperation && !ErrorCodeClassifier.IsTransient(result.Error)))
+            command.Session!.Window.DetachWaitsBefore(command.Slot!);
         if (ErrorCodeClassifier.IsTransient(result.Error))
         {
             OnTransientRejection(command, result.Error, response.Message, response.LeaderHint);

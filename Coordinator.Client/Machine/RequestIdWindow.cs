@@ -56,14 +56,8 @@ internal sealed class RequestIdWindow
         return slot;
     }
 
-    /// <summary>Records that the request has been written to the Raft log.</summary>
-    public void OnCompleted(AssignedRequestId slot)
-    {
-        // During a burst, a server lets releases and cancellations overtake the acquire requests that it holds back.
-        // If their responses detached those requests, the cluster would reject them as stale again and again.
-        if (slot.Operation is AcquireOperation or WriteOperation)
-            _highestCompletedId = Math.Max(_highestCompletedId, slot.RequestId);
-    }
+    /// <summary>Detaches the acquire requests that precede a request and are still waiting.</summary>
+    public void DetachWaitsBefore(AssignedRequestId slot) => _highestCompletedId = Math.Max(_highestCompletedId, slot.RequestId);
 
     // A waiting acquire request is removed from the request window when the cluster has responded to a later request.
     // The acquire request is also removed when the window is full. Otherwise, a window full of waiting requests would

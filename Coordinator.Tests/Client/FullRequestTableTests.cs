@@ -60,6 +60,23 @@ public sealed class FullRequestTableTests
     }
 
     [Fact]
+    public void Releases_that_fill_a_small_table_detach_an_earlier_wait()
+    {
+        ClientsOnReplicatedState cluster = new(FeatureLevels.HoldsApart, new StateSettings { OpenRequestsPerSession = 4 });
+        Acquire(cluster, cluster.Add(), "leader");
+        ClientStateMachineHost client = cluster.Add();
+        HeldGrant[] held = [.. Enumerable.Range(0, 6).Select(i => Acquire(cluster, client, $"a/{i}"))];
+        object standby = cluster.Submit(client, new AcquireOperation("leader", Timeout.InfiniteTimeSpan));
+
+        foreach (HeldGrant holding in held)
+            cluster.Submit(client, new ReleaseOperation(holding));
+        cluster.Pass(Long);
+
+        Assert.Equal(1, cluster.Group.State.HoldingCount);
+        Assert.False(client.Completed.ContainsKey(standby));
+    }
+
+    [Fact]
     public void A_lock_can_be_acquired_after_canceling_an_attempt_that_a_full_request_table_rejected()
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldsApart, new StateSettings { OpenRequestsPerSession = 4 });
