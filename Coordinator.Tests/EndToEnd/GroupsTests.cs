@@ -14,6 +14,7 @@ public sealed class GroupsTests
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Locks_elections_settings_and_watches_of_three_groups_survive_a_server_kill()
     {
         using TestSiloFolder home = new();

@@ -34,6 +34,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task No_request_fails_while_servers_join_and_leave_the_cluster()
     {
         TestSiloFolder home = NewHome(), third = NewHome();

@@ -12,6 +12,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed class KillLoopTests(ITestOutputHelper output)
 {

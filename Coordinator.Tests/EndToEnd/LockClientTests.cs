@@ -230,6 +230,7 @@ public sealed class LockClientTests(RunningSilo running)
 
     [Fact]
     [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
     public async Task All_held_locks_leases_and_waiting_requests_survive_when_the_server_is_killed()
     {
         using TestSiloFolder home = new();

@@ -19,6 +19,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed class ServiceTests
 {
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task A_server_that_runs_as_a_Windows_service_shuts_down_gracefully_when_the_service_stops()
     {
         using TestSiloFolder home = new();

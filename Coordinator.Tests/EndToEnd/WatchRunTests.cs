@@ -13,6 +13,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed class WatchRunTests(ITestOutputHelper output)
 {

@@ -12,6 +12,7 @@ namespace Coordinator.Tests.Silo;
 /// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
 {

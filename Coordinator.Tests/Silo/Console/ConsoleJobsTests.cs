@@ -10,6 +10,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests how the console shows and controls scheduled jobs.</summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
 {

@@ -9,6 +9,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests how the console reports problems, using a silo with scripted responses.</summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed partial class ConsoleProblemTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
 {

@@ -9,6 +9,7 @@ namespace Coordinator.Tests.Silo;
 /// Tests how the console shows, drops and publishes rollouts that are active for only some application instances.
 /// </summary>
 [Trait("Category", "Long")]
+[Trait("Category", "Extended")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleRolloutTests(ChromiumFixture chromium, InProcessGroupFixture group)
     : IClassFixture<ChromiumFixture>, IClassFixture<InProcessGroupFixture>
