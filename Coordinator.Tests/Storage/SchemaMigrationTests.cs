@@ -62,10 +62,10 @@ public sealed class SchemaMigrationTests(PostgresServer server) : StorageTest(se
     }
 
     [Fact]
-    public async Task The_level_of_the_previous_release_keeps_the_schema_of_that_release()
+    public async Task An_earlier_level_keeps_the_schema_of_its_release()
     {
         PeerDatabase database = await OpenAsync();
-        await database.BootstrapAsync(Guid.NewGuid(), 1, [AtLevel(1, FeatureLevels.KnownBefore)], CancellationToken.None);
+        await database.BootstrapAsync(Guid.NewGuid(), 1, [AtLevel(1, FeatureLevels.PeerRowGenerations - 1)], CancellationToken.None);
 
         await ActivateAsync(database);
 
@@ -118,9 +118,9 @@ public sealed class SchemaMigrationTests(PostgresServer server) : StorageTest(se
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_dump_of_the_previous_release_can_replace_the_current_schema()
+    public async Task A_dump_of_an_earlier_release_can_replace_the_current_schema()
     {
-        await (await OpenAsync()).BootstrapAsync(Guid.NewGuid(), 1, [AtLevel(1, FeatureLevels.KnownBefore)], CancellationToken.None);
+        await (await OpenAsync()).BootstrapAsync(Guid.NewGuid(), 1, [AtLevel(1, FeatureLevels.PeerRowGenerations - 1)], CancellationToken.None);
         await ActivateAsync(await OpenAsync());
         string dump = await Server.DumpAsync(Database);
         await ExecuteAsync("DELETE FROM coordinator.peer");
