@@ -63,6 +63,8 @@ internal sealed partial class PeerDatabaseBootstrapper
             throw GroupStartException.OtherGroups(groups, options.Groups, isStoredHere: true);
         if (!await AgreesAsync(bootstrap, stored, cancellationToken))
             return null;
+        PreviousStorageDetector.ThrowIfRefused(
+            _evidence with { Found = new Guid(bootstrap.ClusterId.Span), IsRestore = bootstrap.Restore is not null }, marker);
         _bootstrap = bootstrap;
         foreach (StoredSilo location in stored)
         {
@@ -168,8 +170,10 @@ internal sealed partial class PeerDatabaseBootstrapper
                 + $"An even number tolerates no additional failures. You can add more databases later.");
         }
         restore.RecordNoCluster();
-        if (await PreviousStorageDetector.FindBootstrapProblemAsync(marker, restores: options.Restore is not null, cancellationToken) is { } emptied)
-            throw new GroupStartException(emptied);
+        ClusterEvidence evidence = _evidence with { IsRestore = options.Restore is not null };
+        if (evidence is { HasWrites: false, IsRestore: false, AcceptsAnyCluster: false } && marker.HasVotesOrAcksAsync is { } readRows)
+            evidence = evidence with { HasWrites = await readRows(cancellationToken) };
+        PreviousStorageDetector.ThrowIfRefused(evidence, marker);
         if (!await one.CanBootstrapAsync(cancellationToken))
             return null;
         DateTimeOffset[] times = await Task.WhenAll(stored.Select(async location =>
@@ -210,12 +214,8 @@ internal sealed partial class PeerDatabaseBootstrapper
             throw new GroupStartException("The configured databases belong to different clusters.");
         PeerDatabase database = await databases.OpenAsync(location.SiloId, cancellationToken);
         foreach (StoredPeer peer in (await database.ReadClusterAsync(cancellationToken))?.Peers ?? [])
-        {
             locations.Learn(peer.Key, location.SiloId);
-            // An old marker file would quarantine a trusted peer when the peer later moves to this silo.
-            if (marker.TrustStorage)
-                await PeerActivator.ForgetAsync(peer.Key, peer.StorageId, marker with { Rows = null }, log, cancellationToken);
-        }
+        await StorageTrust.CaptureAsync(marker, database, log, cancellationToken);
         _settled[location.SiloId] = location;
     }
 

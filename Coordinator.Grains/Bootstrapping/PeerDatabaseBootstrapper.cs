@@ -28,6 +28,7 @@ internal sealed partial class PeerDatabaseBootstrapper(
 
     private readonly ClusterBootstrapper _bootstrapper = new(options.Groups, options.State, options.Restore, marker, log);
     private readonly ConcurrentDictionary<string, StoredSilo> _settled = new(StringComparer.Ordinal);
+    private ClusterEvidence _evidence = new() { AcceptsAnyCluster = marker.AcceptsAnyCluster };
     private IReadOnlyList<Claim> _late = [];
     private volatile ClusterBootstrap? _bootstrap;
     private volatile ByteString? _found;
@@ -52,6 +53,7 @@ internal sealed partial class PeerDatabaseBootstrapper(
     /// </exception>
     public async Task<Guid> SettleAsync(CancellationToken cancellationToken)
     {
+        ReadLocalEvidence();
         while (true)
         {
             try
@@ -70,6 +72,7 @@ internal sealed partial class PeerDatabaseBootstrapper(
                         one.Accept();
                     else
                         await one.CheckAsync(clusterId, cancellationToken);
+                    ClusterIdFile.TryRemember(marker, clusterId, log);
                     _isBootstrapped = true;
                     return clusterId;
                 }
@@ -135,19 +138,14 @@ internal sealed partial class PeerDatabaseBootstrapper(
             };
             if (!await restore.AgreesAsync(cluster, [database], lacking: [], cancellationToken))
                 return null;
-            if (ClusterIdFile.Problem(marker, stored.ClusterId, isRestored: cluster.Restore is not null) is { } exchanged)
-                throw new GroupStartException(exchanged);
-            ClusterIdFile.Remember(marker, stored.ClusterId);
-            // Delete the old marker files now, because `TrustStorage` applies only to this startup. Otherwise,
-            // an old marker would cause a peer to be quarantined when the peer later moves to this silo.
-            foreach (StoredPeer peer in marker.TrustStorage ? stored.Peers : [])
-                await PeerActivator.ForgetAsync(peer.Key, peer.StorageId, marker with { Rows = null }, log, cancellationToken);
+            PreviousStorageDetector.ThrowIfRefused(_evidence with { Found = stored.ClusterId, IsRestore = cluster.Restore is not null }, marker);
+            await StorageTrust.CaptureAsync(marker, database, log, cancellationToken);
             LearnShared(stored.Peers.Select(peer => peer.Key));
             return stored.ClusterId;
         }
         restore.RecordNoCluster();
-        if (PreviousStorageDetector.BootstrapProblem(marker, restores: options.Restore is not null) is { } emptied)
-            throw new GroupStartException(emptied);
+        PreviousStorageDetector.ThrowIfRefused(_evidence with { IsRestore = options.Restore is not null }, marker);
+        await StorageTrust.CaptureAsync(marker, database, log, cancellationToken);
         if (!await one.CanBootstrapAsync(cancellationToken))
             return null;
         (string, Guid)[] places =
@@ -156,6 +154,18 @@ internal sealed partial class PeerDatabaseBootstrapper(
             database, group => GroupBootstrapper.LocationsOf(places, group), prepareMarkers: marker.Renews, cancellationToken);
         LearnShared(peers.Select(peer => peer.Key));
         return clusterId;
+    }
+
+    private void ReadLocalEvidence()
+    {
+        try
+        {
+            _evidence = PreviousStorageDetector.Read(marker);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            PeerHostLogMessages.ClusterIdFileSkipped(log, e.Message);
+        }
     }
 
     private void LearnShared(IEnumerable<PeerKey> keys)

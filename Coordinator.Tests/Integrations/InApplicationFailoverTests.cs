@@ -29,12 +29,20 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
     [InlineData(InstanceConnections.Direct, "Production")]
     [InlineData(InstanceConnections.ThroughDatabase, "Production")]
     [InlineData(InstanceConnections.ThroughDatabase, "LoadTest")]
+    [InlineData(InstanceConnections.Direct, "Production", true)]
+    [InlineData(InstanceConnections.ThroughDatabase, "Production", true)]
     [Trait("Category", "Slow")]
     public async Task After_data_loss_locks_are_granted_only_after_the_grace_period_and_with_new_fencing_tokens(
-        InstanceConnections connections, string environment)
+        InstanceConnections connections, string environment, bool trustStorage = false)
     {
         using NotedLogs logs = new();
-        IHost instance = await StartAsync(ConnectionString, logs, connections, environment);
+        if (trustStorage)
+        {
+            IHost earlier = await StartAsync(ConnectionString, logs, connections);
+            await PutAsync(earlier, "earlier");
+            await StopAsync(earlier);
+        }
+        IHost instance = await StartAsync(ConnectionString, logs, connections, environment, trustStorage);
         await PutAsync(instance, "kept");
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
             await PeerRowRollback.KeepAsync(connection, "before");
@@ -151,10 +159,11 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
     }
 
     private Task<IHost> StartAsync(
-        string connectionString, NotedLogs logs, InstanceConnections connections = InstanceConnections.Direct, string? environment = null)
+        string connectionString, NotedLogs logs, InstanceConnections connections = InstanceConnections.Direct, string? environment = null,
+        bool trustStorage = false)
     {
         HostApplicationBuilder builder = Builder(connectionString, Path.Combine(Folder, $"{++_folders}"), environment);
-        builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
+        builder.Services.Configure<InstanceOptions>(options => (options.Connections, options.TrustStorage) = (connections, trustStorage));
         builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
         builder.Logging.AddProvider(logs);
         return StartAsync(builder);

@@ -134,6 +134,38 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
 
     [Fact]
     [Trait("Category", "Slow")]
+    public async Task A_server_with_its_data_folder_rejects_empty_databases_and_those_of_another_cluster()
+    {
+        DirectoryInfo folder = Directory.CreateTempSubdirectory("witness-");
+        OrleansGroupOptions own = await WithDatabasesAsync(Options().ConnectionString) with { DurabilityMarkerFolder = folder.FullName };
+        OrleansGroupOptions other = await WithDatabasesAsync(Server.ConnectionString(await CreateDatabaseAsync()));
+        await RunAsync(own);
+
+        await AssertRejectedAsync("is empty");
+        await RunAsync(other);
+        await AssertRejectedAsync("a different cluster");
+
+        await RunAsync(own);
+        folder.Delete(recursive: true);
+
+        async Task RunAsync(OrleansGroupOptions options)
+        {
+            TestSilo silo = await StartAsync(options);
+            await silo.Groups.Founded.WaitAsync(WaitTimeout);
+            await StopAsync(silo);
+        }
+
+        async Task AssertRejectedAsync(string why)
+        {
+            TestSilo silo = await StartAsync(other with { DurabilityMarkerFolder = folder.FullName });
+            GroupStartException rejection = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(WaitTimeout));
+            Assert.Contains(why, rejection.Message, StringComparison.Ordinal);
+            await StopAsync(silo);
+        }
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_remaining_peers_start_if_one_peer_is_lost_right_after_bootstrap()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync()) with { Groups = 4 };

@@ -196,4 +196,7 @@ internal static partial class PeerHostLogMessages
     [LoggerMessage(3042, LogLevel.Error,
         "Peer {Peer} cannot write its durability marker, which detects database rollbacks. A newly activated peer waits until the write succeeds")]
     public static partial void WitnessNotWritten(ILogger log, string peer, Exception problem);
+
+    [LoggerMessage(3050, LogLevel.Warning, "This server cannot use the cluster ID in its data directory, and might not detect a wrong database: {Why}")]
+    public static partial void ClusterIdFileSkipped(ILogger log, string why);
 }

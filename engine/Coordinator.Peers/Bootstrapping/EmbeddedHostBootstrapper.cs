@@ -1,5 +1,6 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
@@ -19,6 +20,7 @@ internal static class EmbeddedHostBootstrapper
     public static async Task<StoredCluster> ReadOrBootstrapAsync(
         SiloGroupOptions options, PeerDatabase database, ILogger log, CancellationToken cancellationToken)
     {
+        ClusterEvidence evidence = PreviousStorageDetector.Read(options.Witness);
         if (await database.ReadSiloAsync(cancellationToken) is { } silo)
         {
             throw new GroupStartException(
@@ -34,21 +36,21 @@ internal static class EmbeddedHostBootstrapper
             }
             if (stored.Groups != options.Groups)
                 throw GroupStartException.OtherGroups(stored.Groups, options.Groups, isStoredHere: true);
-            // A peer gets a new storage ID when it recovers from data loss, which may have happened on another machine.
-            // If such recovery is enabled, compare the cluster ID instead of the storage IDs.
-            string? problem = options.Witness.Renews
-                ? ClusterIdFile.Problem(options.Witness, stored.ClusterId, isRestored: await database.ReadRestoredAsync(cancellationToken) is not null)
-                : PreviousStorageDetector.ProblemOf(stored, options.Witness);
-            if (problem is not null)
-                throw new GroupStartException(problem);
+            evidence = evidence with
+            {
+                Found = stored.ClusterId,
+                IsRestore = await database.ReadRestoredAsync(cancellationToken) is not null,
+                // An application's peer can have recovered on another machine, which gave the peer a new storage ID.
+                HasOnlyForeignMarkers = !options.Witness.Renews && PreviousStorageDetector.HasOnlyForeignMarkers(stored, options.Witness),
+            };
+            PreviousStorageDetector.ThrowIfRefused(evidence, options.Witness);
             int peersOfFirst = stored.Peers.Count(peer => peer.Key.Group == 0);
             if (peersOfFirst != options.Peers)
                 PeerHostLogMessages.PeersDiffer(log, 0, peersOfFirst, options.Peers);
             ClusterIdFile.Remember(options.Witness, stored.ClusterId);
             return stored;
         }
-        if (PreviousStorageDetector.BootstrapProblem(options.Witness, restores: options.Restore is not null) is { } emptied)
-            throw new GroupStartException(emptied);
+        PreviousStorageDetector.ThrowIfRefused(evidence with { IsRestore = options.Restore is not null }, options.Witness);
         // Create the durability markers first. The next start must recognize the cluster even if this process exits
         // before any peer has run.
         await new ClusterBootstrapper(options.Groups, options.State, options.Restore, options.Witness, log).CreateSharedAsync(

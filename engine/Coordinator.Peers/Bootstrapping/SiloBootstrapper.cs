@@ -28,8 +28,7 @@ internal sealed partial class SiloBootstrapper(
     private readonly SemaphoreSlim _takingPart = new(1, 1);
     private volatile StoredSilo? _stored;
     private volatile ClusterBootstrap? _known;
-    private readonly string? _bootstrapProblem =
-        PreviousStorageDetector.BootstrapProblem(options.Witness, restores: options.Restore is not null);
+    private readonly ClusterEvidence _evidence = PreviousStorageDetector.Read(options.Witness);
 
     private bool _isBootstrapper;
 
@@ -40,7 +39,9 @@ internal sealed partial class SiloBootstrapper(
     /// The reason why this silo must not help bootstrap a new cluster, or <see langword="null"/>. The silo can still
     /// join an existing cluster.
     /// </summary>
-    private string? BootstrapProblem => _known is null && _stored is { Bootstrap: null } ? _bootstrapProblem : null;
+    private string? BootstrapProblem => _known is null && _stored is { Bootstrap: null }
+        ? PreviousStorageDetector.DescribeRefusal(_evidence with { IsRestore = _restore is not null }, options.Witness)
+        : null;
 
     /// <summary>Claims the database for this silo.</summary>
     /// <exception cref="GroupStartException">
@@ -59,6 +60,11 @@ internal sealed partial class SiloBootstrapper(
         }
         if (silo.Bootstrap is not null)
             _known = Checked(ClusterBootstrap.Parser.ParseFrom(silo.Bootstrap));
+        if (_stored is null && _known is { } found)
+        {
+            ClusterEvidence evidence = _evidence with { Found = new Guid(found.ClusterId.Span), IsRestore = found.Restore is not null };
+            PreviousStorageDetector.ThrowIfRefused(evidence, options.Witness);
+        }
         _stored = silo;
     }
 
@@ -115,7 +121,10 @@ internal sealed partial class SiloBootstrapper(
                     await ClaimAsync(cancellationToken);
                 isInDoubt = false;
                 if (await TrySettleAsync(cancellationToken) is { } settled)
+                {
+                    ClusterIdFile.TryRemember(options.Witness, settled.ClusterId, log);
                     return settled;
+                }
             }
             catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
             {
@@ -154,7 +163,7 @@ internal sealed partial class SiloBootstrapper(
         }
     }
 
-    private async Task<(Guid, IReadOnlyList<StoredPeer>)?> TrySettleAsync(CancellationToken cancellationToken)
+    private async Task<(Guid ClusterId, IReadOnlyList<StoredPeer> Peers)?> TrySettleAsync(CancellationToken cancellationToken)
     {
         StoredSilo stored = _stored!;
         if (stored.Bootstrap is not null)

@@ -27,12 +27,11 @@ internal static class PeerActivator
         StorageWitness? known = await ReadAsync(key, marker, log, cancellationToken);
         // A reset that interrupts a bootstrap can delete the new peer's marker, which is not data loss. The first
         // activation records an origin, so a rollback to any later state is still detected.
-        bool isTrusted = options.TrustStorage || (options.AcceptsReset && known is null or { Moment.Origin: 0 });
-        if (options.Renews && !isTrusted && known is { Moment.Origin: 0, Verdict: null })
+        bool isReset = options is { AcceptsReset: true, IsShared: true } && known is null or { Moment.Origin: 0 };
+        if (options.Renews && !isReset && known is { Moment.Origin: 0, Verdict: null })
             known = await CheckForRestoreAsync(key, known, marker!, database, time, log, cancellationToken);
         var evidence = new StorageEvidence(options.Memory?.Advance(key, storageId, known) ?? known)
         {
-            IsTrusted = isTrusted,
             IsShared = options.IsShared,
         };
         bool renews = options.Renews;
@@ -40,6 +39,8 @@ internal static class PeerActivator
         while (true)
         {
             ActivationResult result = await database.ActivateAsync(key, owner, cancellationToken);
+            bool isTrusted = isReset || (result is ActivationResult.Activated { Peer: var found } && options.Memory!.Trust.Covers(found, options.Folder));
+            evidence = evidence with { IsTrusted = isTrusted };
             // A single peer recovers from the copy. The verdict quarantines the peers of a larger group, and any peer
             // with its own database, whose group might have grown since the copy was made.
             if (!renews && result is ActivationResult.Activated { Peer: var loaded } && DataLossRecovery.IsUnverifiedCopy(loaded, evidence))
@@ -72,6 +73,7 @@ internal static class PeerActivator
                         // skip writing them again.
                         marker = options.Of(key, storageId);
                     }
+                    options.Memory!.Trust.End(activated.Peer);
                     return new ActivatedPeer(activated.Peer, evidence, marker)
                     {
                         Committed = write => options.Memory?.Remember(key, new StorageMark(storageId, write.Epoch, write.WriteSeq)),

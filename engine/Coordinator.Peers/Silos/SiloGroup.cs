@@ -93,7 +93,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     {
         bool isShared = Others is null;
         ActivatedPeer activated = await PeerActivator.ActivateAsync(
-            key, storageId, Storage, Options.Witness with { IsShared = isShared }, Options.SiloId,
+            key, storageId, Storage, Options.Witness, Options.SiloId,
             Options.ActivationTimeout, _time, _log, cancellationToken);
         PeerLoop peer = Hosted.CreatePeer(PeerActivator.Seeded(Options.Replica, isShared), replica => new PeerLoop(
             replica, activated, Storage, Options.SiloId, Deliver, Gateway.SessionEnded, Gateway.LeadershipChanged, _time, _log)

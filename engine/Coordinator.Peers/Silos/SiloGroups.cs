@@ -31,7 +31,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
         PeerDatabase database, SiloGroupOptions options, ClusterTransport? transport, TimeProvider time, ILogger log)
     {
         Storage = database;
-        Options = options;
+        Options = options with { Witness = options.Witness with { IsShared = transport is null, Memory = options.Witness.Memory ?? new() } };
         SecretKey = options.SecretKey;
         Hosted = new HostedGroups(options.Groups, time, log);
         _time = time;
@@ -159,6 +159,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
 
     private async Task RunStoredAsync(IReadOnlyList<StoredPeer> stored, CancellationToken cancellationToken)
     {
+        await StorageTrust.CaptureAsync(Options.Witness, Storage, _log, cancellationToken);
         ILookup<int, StoredPeer> peers = stored.ToLookup(peer => peer.Key.Group);
         ILookup<int, PeerAddition> additions =
             (await Storage.ReadAdditionsAsync(cancellationToken)).ToLookup(addition => addition.Key.Group);

@@ -269,6 +269,9 @@ public sealed class PeerDatabase : IAsyncDisposable
         async connection =>
             await WalPositionReader.ReadMomentAsync(connection) with { Origin = await DatabaseCopyDetector.ReadAsync(connection) }, cancellationToken);
 
+    internal Task<DatabasePositions> ReadPositionsAsync(CancellationToken cancellationToken) =>
+        _connections.UseAsync(DatabasePositions.ReadAsync, cancellationToken);
+
     /// <inheritdoc cref="DatabaseCopyDetector.WasUpgradedAsync"/>
     internal Task<bool> WasUpgradedAsync(CancellationToken cancellationToken) =>
         _connections.UseAsync(DatabaseCopyDetector.WasUpgradedAsync, cancellationToken);

@@ -11,6 +11,8 @@ internal sealed class StorageWritePositionCache
     private readonly Lock _gate = new();
     private readonly Dictionary<(PeerKey, Guid), StorageMark> _committed = [];
 
+    public StorageTrust Trust { get; } = new();
+
     public bool IsEmpty
     {
         get

@@ -26,4 +26,7 @@ public readonly record struct DatabaseMoment(long System, long Timeline, long Ls
     /// </summary>
     public bool Continues(DatabaseMoment earlier) =>
         Timeline != 0 && System == earlier.System && Timeline == earlier.Timeline && Lsn >= earlier.Lsn;
+
+    /// <summary>Returns whether both positions have the same server, timeline and origin.</summary>
+    internal bool HasIdentityOf(DatabaseMoment other) => System == other.System && Timeline == other.Timeline && Origin == other.Origin;
 }

@@ -66,17 +66,22 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     /// <exception cref="DatabaseRefusedException">The database has lost its cluster. It was not changed.</exception>
     public async Task AdmitAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
     {
-        // Read the files first. Otherwise, a cluster that another instance on this machine creates in between would
-        // appear to be lost.
-        Guid? known = Expected ?? (marker.Folder is { } folder ? ClusterIdFile.Read(folder) : null);
-        bool wasUsed = known is not null || PreviousStorageDetector.BootstrapProblem(marker, restores: false) is not null;
+        ClusterEvidence evidence = PreviousStorageDetector.Read(marker);
         Contents? found = await ReadAsync(tables, cancellationToken);
         for (long since = Stopwatch.GetTimestamp(); found is null && isResettable && _hasJoined && Stopwatch.GetElapsedTime(since) < RecreateTimeout;)
         {
             await Task.Delay(ResetCheckInterval, cancellationToken);
             found = await ReadAsync(tables, cancellationToken);
         }
-        if (!AcceptsAnyCluster && FindProblem(found, known, wasUsed) is { } problem)
+        evidence = evidence with
+        {
+            Found = found is { IsEmptied: false } ? found.ClusterId : null,
+            Known = Expected ?? evidence.Known,
+            HasWrites = evidence.HasWrites || found is { IsEmptied: true },
+            IsRestore = found is { IsEmptied: false, ClusterId: not null, IsRestored: true },
+            AcceptsAnyCluster = AcceptsAnyCluster,
+        };
+        if (FindProblem(found, evidence) is { } problem)
             throw new DatabaseRefusedException($"The database {new NpgsqlConnectionStringBuilder(database.ConnectionString).Database} {problem}. {Advice}");
         if (found is null)
             await database.CreateAsync(cancellationToken);
@@ -93,8 +98,8 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     }
 
     /// <summary>
-    /// Repairs an emptied schema, if that is allowed. Call this method after <see cref="RegisterAsync"/>, so that
-    /// <see cref="WaitForLossAsync"/> detects every later reset.
+    /// Repairs an emptied schema, if that is allowed, and records the state that <c>TrustStorage</c> covers. Call this
+    /// method after <see cref="RegisterAsync"/>, so that <see cref="WaitForLossAsync"/> detects every later reset.
     /// </summary>
     public async Task RepairAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
     {
@@ -102,6 +107,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
             return;
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
         await EmptiedSchemaDetector.RepairAsync(connection, cancellationToken);
+        await StorageTrust.CaptureSharedAsync(marker, connection, log);
     }
 
     /// <summary>Waits until the host knows its cluster, and records that cluster.</summary>
@@ -171,12 +177,11 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
 
     private static string Replaced(Guid found, Guid known) => $"contains cluster {found}, but it previously contained cluster {known}";
 
-    private static string? FindProblem(Contents? found, Guid? known, bool wasUsed) => found switch
+    private static string? FindProblem(Contents? found, ClusterEvidence evidence) => found switch
     {
+        _ when StorageVerdictPolicy.Decide(evidence).Action != StorageAction.Refuse => null,
         { IsEmptied: true } => "was emptied, or is being restored. Coordinator's tables exist, but they have lost their rows",
-        { ClusterId: { } stored, IsRestored: false } when known is { } former && former != stored => Replaced(stored, former),
-        { ClusterId: not null } => null,
-        _ when !wasUsed => null,
+        { ClusterId: { } stored } => Replaced(stored, evidence.Known.GetValueOrDefault()),
         null => "does not exist, but this instance has used it before",
         _ => "was emptied or replaced. It contains no cluster, but this instance has used it before",
     };

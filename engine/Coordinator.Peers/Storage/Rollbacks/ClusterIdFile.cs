@@ -1,4 +1,5 @@
 using Coordinator.Grains;
+using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
@@ -13,17 +14,6 @@ internal static class ClusterIdFile
 {
     private const string FileName = "cluster.id";
 
-    /// <summary>
-    /// Returns the reason why the cluster in the database must not run on this machine. Returns <see langword="null"/>
-    /// if its ID matches the recorded cluster ID, if no ID is recorded, or if the operator has overridden the check.
-    /// </summary>
-    /// <param name="isRestored">Whether an operator restored the cluster from snapshot files.</param>
-    public static string? Problem(WitnessOptions marker, Guid stored, bool isRestored) =>
-        !marker.AcceptsAnyCluster && !isRestored && marker.Folder is { } folder && Read(folder) is { } known && known != stored
-            ? $"The database contains cluster {stored}, but {folder} shows that it previously contained cluster {known}. "
-                + PreviousStorageDetector.RecoveryAdvice
-            : null;
-
     public static void Remember(WitnessOptions marker, Guid clusterId)
     {
         if (marker.Folder is not { } folder || Read(folder) == clusterId)
@@ -32,6 +22,19 @@ internal static class ClusterIdFile
         string next = Path.Combine(folder, $"{FileName}.{Guid.NewGuid():N}");
         File.WriteAllText(next, clusterId.ToString());
         File.Move(next, Path.Combine(folder, FileName), overwrite: true);
+    }
+
+    /// <summary>Records the cluster for a host that can start with an unwritable folder.</summary>
+    public static void TryRemember(WitnessOptions marker, Guid clusterId, ILogger log)
+    {
+        try
+        {
+            Remember(marker, clusterId);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            PeerHostLogMessages.ClusterIdFileSkipped(log, e.Message);
+        }
     }
 
     /// <summary>Returns the recorded cluster ID, or <see langword="null"/> if the file is missing or invalid.</summary>
