@@ -176,6 +176,7 @@ public class CoordinatorCluster
         PossibleFeatureLevel = group?.PossibleLevel ?? 0,
         CanGoBack = group?.CanGoBack ?? false,
         GrantsHeldBackUntil = group is { HeldBackUntilMs: > 0 and var until } ? DateTimeOffset.FromUnixTimeMilliseconds(until) : null,
+        LeasesHeldBackUntil = group is { LeasesHeldBackUntilMs: > 0 and var leases } ? DateTimeOffset.FromUnixTimeMilliseconds(leases) : null,
         Voters = group?.Voters ?? 0,
         VotersCaughtUp = group?.VotersCaughtUp ?? 0,
         FailuresTolerated = group?.FailuresTolerated ?? 0,

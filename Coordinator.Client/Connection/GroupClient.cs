@@ -159,9 +159,8 @@ internal sealed class GroupClient : IAsyncDisposable
         CallResult.TimedOut timedOut => new CoordinatorTimeoutException(timedOut.Message) { Refusal = timedOut.Rejection, WasConnected = timedOut.IsConnected },
         CallResult.OutcomeUnknown(var message) => new CoordinatorOutcomeUnknownException(message),
         CallResult.Rejected { Code: ErrorCode.TooManyOpenRequests } => TooMany(),
-        CallResult.Rejected { Code: ErrorCode.GrantsHeldBack } when _localServer?.GracePeriodEnd is { } end => CoordinatorExceptionFactory.Of(
-            ErrorCode.GrantsHeldBack, $"No locks are granted until {end.UtcDateTime:u}, the end of the grace period after a database restore or failover. "
-                + "If all former holders have stopped, run coordctl end-hold-back."),
+        CallResult.Rejected { Code: ErrorCode.GrantsHeldBack } when _localServer?.GracePeriod is { } grace =>
+            CoordinatorExceptionFactory.Of(ErrorCode.GrantsHeldBack, grace),
         CallResult.Rejected(var code, var message, var quota) => CoordinatorExceptionFactory.Of(code, message, quota: quota),
         CallResult.StreamEnded(var code, var message, var compactedRevision, var quota) =>
             CoordinatorExceptionFactory.Of(code, message, compactedRevision, quota),

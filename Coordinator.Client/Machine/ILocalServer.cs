@@ -30,6 +30,6 @@ internal interface ILocalServer
     /// <summary>Whether the server is starved or restarting, so that only the route can serve requests.</summary>
     bool IsForwardingStalled { get; }
 
-    /// <summary>The end of the grace period during which no locks are granted, or null if there is none.</summary>
-    DateTimeOffset? GracePeriodEnd { get; }
+    /// <summary>The description of the current grace period, or null if there is none.</summary>
+    string? GracePeriod { get; }
 }

@@ -17,6 +17,9 @@ internal sealed record DatabaseUsageClaim(string Cluster, string Silo, int? Hear
 /// </remarks>
 internal sealed class DatabaseOwnershipTable(NpgsqlDataSource tables, string clusterId, SiloAddress silo)
 {
+    /// <summary>A query that returns whether any silo has a claim.</summary>
+    public const string IsClaimedSql = $"SELECT EXISTS (SELECT FROM {Table} WHERE service = {Service})";
+
     private const string Table = "coordinator_orleans.grain_state";
     private const string Service = "'coordinator.owner'";
     private const string OwnClaim = $"service = {Service} AND grain_type = $1 AND key_text = $2";

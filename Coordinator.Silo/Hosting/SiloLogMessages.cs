@@ -94,10 +94,8 @@ internal static partial class SiloLogMessages
         "Server {Silo} encrypts secret values with a key that this server lacks. Configure all servers with the same key file (Secrets:KeyFile)")]
     public static partial void SecretKeyMissing(this ILogger logger, string silo);
 
-    [LoggerMessage(1047, LogLevel.Warning,
-        "The cluster was restored and grants no locks until {Until:u}, because clients that held locks before the restore may still be running. "
-        + "If all of those clients have stopped, run coordctl end-hold-back to end this grace period")]
-    public static partial void GrantsHeldBack(this ILogger logger, DateTimeOffset until);
+    [LoggerMessage(1047, LogLevel.Warning, "The cluster was restored, and former holders may still be working until {Until:u}. {GracePeriod}")]
+    public static partial void GrantsHeldBack(this ILogger logger, DateTimeOffset until, string gracePeriod);
 
     [LoggerMessage(1048, LogLevel.Information, "The grace period after the restore has ended. The cluster grants locks again")]
     public static partial void GrantsAgain(this ILogger logger);

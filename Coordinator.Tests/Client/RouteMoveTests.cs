@@ -155,6 +155,6 @@ public sealed class RouteMoveTests
 
         public string? Route { get; set; }
 
-        public DateTimeOffset? GracePeriodEnd => null;
+        public string? GracePeriod => null;
     }
 }

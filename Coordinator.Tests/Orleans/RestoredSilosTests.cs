@@ -52,7 +52,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         Assert.Equal(ErrorCode.GrantsHeldBack, heldBack.Code);
         CoordinatorException timedOut = await Assert.ThrowsAsync<CoordinatorException>(
             () => silo.Grains.GetCoordinator().Locks.AcquireAsync(Keys[0], TimeSpan.FromMilliseconds(200)));
-        Assert.All([heldBack, timedOut], e => Assert.Matches(@"until \d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ\..* coordctl end-hold-back", e.Message));
+        Assert.All([heldBack, timedOut], e => Assert.Matches(@"until \d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ, .* coordctl end-hold-back", e.Message));
         long before = saved.Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
         Assert.All(await PutAsync(silo, "after"), put => Assert.True(put.Revision > before));
         await StopAsync(silo);

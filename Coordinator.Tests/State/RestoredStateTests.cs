@@ -137,7 +137,7 @@ public sealed class RestoredStateTests
     public void Snapshot_is_rejected_if_it_has_both_a_lock_holder_and_an_active_grace_period()
     {
         StateGroup group = Lively(out _);
-        group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack);
+        group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack, leasesUntilUs: 0);
         var rejected = Assert.Throws<InvalidDataException>(() => group.Copy());
         Assert.Contains("granted during the grace period", rejected.Message, StringComparison.Ordinal);
     }
@@ -207,6 +207,36 @@ public sealed class RestoredStateTests
         Assert.Equal(last + 2, after.Put("colour", "red").Result.Revision);
         StateGroup.IsRejected(after.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
     }
+
+    [Theory]
+    [InlineData(FeatureLevels.LeaseGracePeriod, 1, 2, true, false)]
+    [InlineData(FeatureLevels.LeaseGracePeriod, 2, 1, false, true)]
+    [InlineData(FeatureLevels.LeaseGracePeriod - 1, 1, 2, false, false)]
+    [InlineData(FeatureLevels.LeaseGracePeriod - 1, 2, 1, false, false)]
+    public void Locks_and_leases_resume_at_their_own_deadlines_if_the_feature_level_can_store_both(
+        int level, int lockMinutes, int leaseMinutes, bool grantsLock, bool grantsLease)
+    {
+        CoordinationState saved = CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level);
+        StateGroup group = new StateGroup(RestoredState.Create(
+            saved, StateGroup.Membership(), Start, new Term(1), new(lockMinutes * HoldBack, leaseMinutes * HoldBack), keepsHistory: false)).Copy();
+        long session = group.Create(ttl: 600 * StateGroup.Second);
+        group.Acquire(session, "name", StateGroup.Unbounded);
+        group.Advance(HoldBack - 1);
+        Assert.Equal((0, ErrorCode.GrantsHeldBack), (group.HolderOf("name"), group.Apply(Lease("name")).Result.Error));
+
+        group.Advance(HoldBack);
+        Assert.Equal((grantsLock, grantsLease), (group.HolderOf("name") == session, group.Apply(Lease("name")).Result.Outcome == Outcome.Granted));
+        // A second recovery must keep the rest of the period.
+        Assert.InRange(GracePeriod.Covering(group.State, isComplete: false).LeasesUs, grantsLease ? 1 : HoldBack, HoldBack);
+
+        group = group.Copy();
+        group.Advance(2 * HoldBack);
+        Assert.Equal((session, Outcome.Granted), (group.HolderOf("name"), group.Apply(Lease("name")).Result.Outcome));
+    }
+
+    [Fact]
+    public void Sessions_extend_only_the_grace_period_of_locks_and_leases_only_that_of_leases() =>
+        Assert.Equal(new GracePeriod(37 * StateGroup.Second, 20 * StateGroup.Second), GracePeriod.Covering(Lively(out _).State, isComplete: false));
 
     private static StateGroup Restore(StateGroup before) => new(RestoredState.Of(
         before.State, StateGroup.Membership() with { ClusterId = new Guid("11111111-0f0e-4bb4-9b2e-1de7a3a6a001") }, Start,

@@ -24,7 +24,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "Group {{ $labels.coordinator_group }} grants no locks during the grace period after a restore"
+          summary: "Group {{ $labels.coordinator_group }} delays locks or leases during the grace period after a restore"
 
       - alert: CoordinatorSiloDown
         expr: up{job="coordinator"} == 0

@@ -61,7 +61,7 @@ public static class ErrorText
         ErrorCode.MemberNotUpgraded => "The request requires a higher feature level. Upgrade all servers, then confirm the upgrade.",
         ErrorCode.GrantsHeldBack =>
             "The group was restored or its database lost changes. It grants no locks during a grace period, so that former holders can detect the loss. "
-            + "If all former holders have stopped, run coordctl end-hold-back to end the grace period.",
+            + GracePeriodText.Remedy,
         ErrorCode.JobNotFound => "The job does not exist. It was never registered, or it was removed.",
         ErrorCode.JobInUse => "The job is running, or running instances define it and would register it again.",
         ErrorCode.JobPaused => "The job is paused.",

@@ -181,10 +181,14 @@ internal static partial class PeerHostLogMessages
     [LoggerMessage(3048, LogLevel.Information, "All groups regained their quorum after {Duration}")]
     public static partial void QuorumRegained(ILogger log, string duration);
 
+    public static void StorageRenewed(ILogger log, string why, Replica.State.GracePeriod grace, DateTimeOffset now) => StorageRenewed(
+        log, why, Contracts.DurationFormat.Of(TimeSpan.FromMicroseconds(grace.LongestUs)),
+        Contracts.GracePeriodText.Of(now.AddMicroseconds(grace.LocksUs), now.AddMicroseconds(grace.LeasesUs)));
+
     [LoggerMessage(3049, LogLevel.Error,
-        "The database may have lost its latest changes. {Why} All locks and leases have ended, and none is granted for {HoldBack} "
-        + "so that former holders can detect the loss. Check whether the latest changes to settings are present")]
-    public static partial void StorageRenewed(ILogger log, string why, string holdBack);
+        "The database may have lost its latest changes. {Why} All locks and leases have ended, but former holders can keep working for {HoldBack} "
+        + "at most. {GracePeriod} Check whether the latest changes to settings are present")]
+    private static partial void StorageRenewed(ILogger log, string why, string holdBack, string? gracePeriod);
 
     [LoggerMessage(3041, LogLevel.Error,
         "Peer {Peer} cannot read its durability marker. It checks for a database rollback with all other voters instead")]

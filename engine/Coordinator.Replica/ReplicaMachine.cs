@@ -25,6 +25,7 @@ public sealed class ReplicaMachine
     private readonly PeerContactTracker _peers;
     private readonly LogTimeTracker _time;
     private readonly GracePeriodEndEstimator _holdBack;
+    private readonly GracePeriodEndEstimator _leaseHoldBack;
     private readonly StorageOwnershipVerifier _epochs;
     private readonly StorageRollbackDetector _history;
     private readonly StorageStallDetector _stall;
@@ -74,6 +75,7 @@ public sealed class ReplicaMachine
         _peers = new PeerContactTracker(_replica, checks);
         _time = new LogTimeTracker(_replica, _peers);
         _holdBack = new GracePeriodEndEstimator(_replica, _time);
+        _leaseHoldBack = new GracePeriodEndEstimator(_replica, _time);
         var envelopes = new EnvelopeFactory(_replica, _peers, checks, _time);
         _epochs = new StorageOwnershipVerifier(_replica, rounds);
         _history = new StorageRollbackDetector(_replica, _peers, envelopes, _epochs);
@@ -223,7 +225,8 @@ public sealed class ReplicaMachine
         Jobs = State.Jobs.ByName.Count,
         Keys = State.KeyCount,
         ConfigurationBytes = State.ConfigurationBytes,
-        HeldBackUntilMs = _holdBack.ToUnixMs(),
+        HeldBackUntilMs = _holdBack.ToUnixMs(_replica.State.HeldBackUntilUs),
+            LeasesHeldBackUntilMs = _leaseHoldBack.ToUnixMs(_replica.State.Holdings.LeasesHeldBackUntilUs),
         Watches = _watches.OpenCount,
         IsOutdated = _history.IsOutdated,
         IsQuiesced = IsQuiesced,

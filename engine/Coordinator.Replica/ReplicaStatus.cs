@@ -93,6 +93,9 @@ public sealed record ReplicaStatus(
     /// </summary>
     public long HeldBackUntilMs { get; init; }
 
+    /// <summary>The same as <see cref="HeldBackUntilMs"/>, but for leases.</summary>
+    internal long LeasesHeldBackUntilMs { get; init; }
+
     /// <summary>The number of configuration keys.</summary>
     public int Keys { get; init; }
 

@@ -63,6 +63,7 @@ internal static class CommandLineApplication
         ];
         foreach (Command command in commands)
             root.Add(command);
+        GlobalOptions.AddDatabaseOption(root);
         return root;
     }
 

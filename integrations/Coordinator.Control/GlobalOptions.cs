@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Invocation;
+using System.CommandLine.Parsing;
 using System.Runtime.CompilerServices;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
@@ -48,7 +49,7 @@ internal static class GlobalOptions
 
     private static readonly ConditionalWeakTable<ParseResult, CoordctlDatabaseConnection> Databases = [];
 
-    /// <summary>The option of the "config" commands that replaces the endpoints.</summary>
+    /// <summary>The option that replaces the endpoints for an application that hosts Coordinator.</summary>
     public static Option<string?> Database { get; } = new("--database")
     {
         Description = "The PostgreSQL connection string of an application that hosts Coordinator. Works whether or not its instances run. "
@@ -76,19 +77,49 @@ internal static class GlobalOptions
         if (parsed.GetValue(Endpoints) is { Length: > 0 })
             throw new ArgumentException("--database and --endpoint cannot be combined.");
         string command = parsed.CommandResult.Command.Name;
+        bool isConfig = parsed.CommandResult.Parent is CommandResult { Command.Name: "config" };
         CoordctlOfflineSecretPolicy secrets =
             new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
             {
                 ReadsRollouts = command == "drop",
             };
         CoordctlDatabaseConnection database = await CoordctlDatabaseConnection.OpenAsync(
-            connectionString, secrets, warning => Console.Error.WriteLine($"coordctl: {warning}"), cancelled);
+            connectionString, secrets, isConfig ? warning => Console.Error.WriteLine($"coordctl: {warning}") : _ => { }, cancelled);
+        // Only settings can precede the application's first start. Otherwise, the database is probably the wrong one.
+        if (!isConfig && database.IsEmpty)
+        {
+            await database.DisposeAsync();
+            throw new ArgumentException("The database in --database contains no Coordinator cluster. Check the connection string.");
+        }
+        if (!isConfig && database.IsOffline)
+            await Console.Error.WriteLineAsync("coordctl: No application instance responded, so this command uses the stored state.");
         Databases.Add(parsed, database);
         return database;
     }
 
     /// <summary>Returns whether the command uses --database while no application instance runs.</summary>
-    public static bool IsOffline(ParseResult parsed) => Databases.TryGetValue(parsed, out CoordctlDatabaseConnection? database) && database.IsOffline;
+    public static bool IsOffline(ParseResult parsed) => DatabaseOf(parsed) is { IsOffline: true };
+
+    /// <summary>Returns the connection of --database, or null if the command uses endpoints.</summary>
+    public static CoordctlDatabaseConnection? DatabaseOf(ParseResult parsed) =>
+        Databases.TryGetValue(parsed, out CoordctlDatabaseConnection? database) ? database : null;
+
+    /// <summary>
+    /// Adds --database to the commands that inspect or repair an application. Commands that hold a lock lack it,
+    /// because an instance serves such a connection only briefly.
+    /// </summary>
+    public static void AddDatabaseOption(RootCommand root)
+    {
+        IEnumerable<Command> commands = root.Subcommands.SelectMany(command => command.Name switch
+        {
+            "job" or "partition" => command.Subcommands.Where(one => one.Name != JobRunCommand.Run),
+            "status" or "why" or "holders" or "sessions" or "jobs" or "partitions" or "request-release" or "force-release" or "confirm-upgrade"
+                or "end-hold-back" => [command],
+            _ => [],
+        });
+        foreach (Command command in commands)
+            command.Add(Database);
+    }
 
     public static TimeSpan? TimeoutOf(ParseResult parsed) => parsed.GetValue(WaitTimeout);
 
@@ -108,8 +139,7 @@ internal static class GlobalOptions
         options.SessionTtl = ttl ?? options.SessionTtl;
         // The command that runs under a lock can outlive coordctl.
         options.ExpiresSessionsOnExit = false;
-        if (Databases.TryGetValue(parsed, out CoordctlDatabaseConnection? database))
-            database.Connect(options);
+        DatabaseOf(parsed)?.Connect(options);
         return new CoordinatorClient(options);
     }
 

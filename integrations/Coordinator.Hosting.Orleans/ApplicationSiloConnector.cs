@@ -64,7 +64,10 @@ internal sealed class ApplicationSiloConnector(IServiceProvider services, InAppl
             services.GetRequiredService<SiloStoppingSignal>().Token);
         Database.Tables = OrleansTables.SourceOf(services);
         availability.BeginStart();
-        _following = availability.FollowAsync(_running, Database);
+        HttpInterfaceOptions interfaces = services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
+        _following = Task.WhenAll(
+            availability.FollowAsync(_running, Database),
+            CoordctlConnectionAcceptor.PollAsync(Database, _running, interfaces, InApplicationRegistration.LogOf(services)));
         await availability.WaitForStartAsync(cancellationToken);
         settings.Follow(this);
     }

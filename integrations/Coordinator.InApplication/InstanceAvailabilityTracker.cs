@@ -58,7 +58,7 @@ internal sealed class InstanceAvailabilityTracker(OutageSignal outage, bool isRe
 
     public bool IsProblemPermanent => _needsOperator && Problem is not null;
 
-    public DateTimeOffset? GracePeriodEnd => _running?.Host.HeldBackUntil;
+    public string? GracePeriod => _running?.Host.GetGracePeriodEnds() is var (locks, leases) ? GracePeriodText.Of(locks, leases) : null;
 
     public string? Route => _running is { Route: null } ? "" : Connector?.Endpoint;
 

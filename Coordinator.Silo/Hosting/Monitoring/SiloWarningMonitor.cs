@@ -163,15 +163,13 @@ internal sealed class SiloWarningMonitor(
 
     private void CheckHoldBack(List<SiloWarning> found)
     {
-        DateTimeOffset? until = Host?.HeldBackUntil;
-        if (until is { } ends)
+        (DateTimeOffset? locks, DateTimeOffset? leases) = Host?.GetGracePeriodEnds() ?? default;
+        DateTimeOffset? until = new[] { locks, leases }.Max();
+        if (until is { } ends && GracePeriodText.Of(locks, leases) is { } grace)
         {
-            found.Add(Warning(
-                "GrantsHeldBack",
-                $"The cluster was restored and grants no locks until {ends:u}, because clients that held locks before the restore may still be running. "
-                + $"If all of those clients have stopped, run coordctl end-hold-back to end this grace period."));
+            found.Add(Warning("GrantsHeldBack", $"{grace}"));
             if (!_isHeldBack)
-                logger.GrantsHeldBack(ends);
+                logger.GrantsHeldBack(ends, grace);
         }
         else if (_isHeldBack)
         {

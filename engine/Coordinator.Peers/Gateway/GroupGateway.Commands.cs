@@ -59,12 +59,15 @@ public partial class GroupGateway
         // A wait that the gateway cancels during the grace period met no holder, so it ends as a wait that expires.
         if (response.Result?.Error == ErrorCode.LockNotAcquired && command.AcquireLock is { WaitUs: > 0 } && leader.Status.HeldBackUntilMs > 0)
             response.Result = new CommandResult { Error = ErrorCode.GrantsHeldBack };
-        if (response.Result?.Error == ErrorCode.GrantsHeldBack && leader.Status.HeldBackUntilMs is > 0 and var until)
-            response.Message = $"No locks are granted until {DateTimeOffset.FromUnixTimeMilliseconds(until):u}. {ErrorText.Of(ErrorCode.GrantsHeldBack)}";
+        if (response.Result?.Error == ErrorCode.GrantsHeldBack && DescribeGracePeriod(leader) is { } grace)
+            response.Message = grace;
         else if (response.Result?.Error is ErrorCode.OutcomeUnknown or ErrorCode.NoQuorum)
             response.Message = WithOutage(response.Message.Length > 0 ? response.Message : ErrorText.Of(response.Result.Error));
         return response;
     }
+
+    private static string? DescribeGracePeriod(PeerLoop leader) =>
+        GracePeriodText.Of(GroupStatusBuilder.TimeOf(leader.Status.HeldBackUntilMs), GroupStatusBuilder.TimeOf(leader.Status.LeasesHeldBackUntilMs));
 
     /// <inheritdoc cref="DatabaseOutageTracker.Summarize"/>
     internal string? FindOutage() => DatabaseOutageTracker.Summarize(GetStatus());

@@ -34,6 +34,7 @@ internal sealed class GroupStatusView
         Members = best is null ? [] : [.. best.Members];
         GroupFact? leader = facts.Where(PeerStatusMapper.Leads).MaxBy(fact => fact.Term);
         HeldBackUntilMs = leader?.HeldBackUntilMs ?? 0;
+        LeasesHeldBackUntilMs = leader?.LeasesHeldBackUntilMs ?? 0;
         bool isLocalLater = local is { Service: ServiceState.Running, Leader.IsNone: false }
             && local.Term.Value >= (leader?.Term ?? 0);
         Leader = isLocalLater ? local!.Leader : new PeerId(leader?.PeerId ?? 0);
@@ -63,6 +64,9 @@ internal sealed class GroupStatusView
     /// period or no leader has reported its status.
     /// </summary>
     public long HeldBackUntilMs { get; }
+
+    /// <summary>The same as <see cref="HeldBackUntilMs"/>, but for leases.</summary>
+    public long LeasesHeldBackUntilMs { get; }
 
     /// <summary>The group's feature level, or 0 if no reporting peer knows it.</summary>
     public int FeatureLevel => _facts.Select(fact => fact.FeatureLevel).DefaultIfEmpty().Max();

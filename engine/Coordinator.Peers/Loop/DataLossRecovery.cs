@@ -88,7 +88,7 @@ internal static class DataLossRecovery
     /// <param name="now">The latest time that the server or the database has reported.</param>
     /// <returns><see langword="null"/> if the group has other peers, which then handle the recovery.</returns>
     /// <exception cref="RecoveryException">The data was written by a newer version.</exception>
-    public static (NewPeer Peer, TimeSpan HoldBack)? Create(LoadedPeer loaded, bool isUpgrade, DateTimeOffset now)
+    public static (NewPeer Peer, GracePeriod HoldBack)? Create(LoadedPeer loaded, bool isUpgrade, DateTimeOffset now)
     {
         RaftLogReplayer replay = new(new Survivor("the database", Guid.Empty, loaded));
         // In a single-peer group, every stored entry is committed.
@@ -101,16 +101,12 @@ internal static class DataLossRecovery
         Term term = new(loaded.HardState.Term.Value + MaxLostTerms);
         // Use a new storage ID, so that the durability markers of the old storage no longer apply.
         Guid storageId = GroupBootstrapper.RandomId();
-        long holdBackUs = Math.Max(
-            isUpgrade ? StateContents.Of(state).RemainingHoldUs : LongestHoldUs(state, loaded.Entries), (long)MinHoldBack.TotalMicroseconds);
         membership = membership with { Peers = [peer with { StorageId = storageId }] };
-        CoordinationState renewed = isUpgrade
-            ? RestoredState.WithHistory(state, membership, start, term, holdBackUs)
-            : RestoredState.Of(state, membership, start, term, holdBackUs);
+        CoordinationState renewed = RestoredState.Create(state, membership, start, term, GraceOf(state, loaded.Entries, isUpgrade), keepsHistory: isUpgrade);
         ArrayBufferWriter<byte> snapshot = new();
         renewed.WriteSnapshot(snapshot);
         NewPeer stored = new(loaded.Key, storageId, new HardState(term, PeerId.None, start), start, term, snapshot.WrittenMemory);
-        return (stored, TimeSpan.FromMicroseconds(holdBackUs));
+        return (stored, GracePeriod.RemainingIn(renewed));
     }
 
     /// <summary>
@@ -118,18 +114,10 @@ internal static class DataLossRecovery
     /// in the lost log entries are unknown. Applications tend to reuse the same TTLs, so the estimate uses the TTLs in
     /// all remaining log entries, including entries for sessions and leases that have ended.
     /// </summary>
-    private static long LongestHoldUs(CoordinationState state, IReadOnlyList<Entry> entries)
+    private static GracePeriod GraceOf(CoordinationState state, IReadOnlyList<Entry> entries, bool isUpgrade)
     {
-        long ttlUs = 0;
-        long delayUs = 0;
-        foreach (Entry entry in entries)
-        {
-            if (entry.Type != EntryType.Normal || entry.Data.IsEmpty)
-                continue;
-            Command command = Command.Parser.ParseFrom(entry.Data.Span);
-            ttlUs = Math.Max(ttlUs, Math.Max(command.CreateSession?.TtlUs ?? 0, command.AcquireLease?.TtlUs ?? 0));
-            delayUs = Math.Max(delayUs, Math.Max(command.AcquireLock?.LockDelayUs ?? 0, command.AcquireLease?.LockDelayUs ?? 0));
-        }
-        return Math.Max(ttlUs + delayUs, StateContents.Of(state).LongestHoldUs);
+        GracePeriod grace = GracePeriod.Covering(state, isComplete: isUpgrade).AtLeast(GracePeriod.ForAll((long)MinHoldBack.TotalMicroseconds));
+        return isUpgrade ? grace : grace.AtLeast(GracePeriod.Covering(
+            entries.Where(entry => entry.Type == EntryType.Normal && !entry.Data.IsEmpty).Select(entry => Command.Parser.ParseFrom(entry.Data.Span))));
     }
 }

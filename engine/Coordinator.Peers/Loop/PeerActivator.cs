@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
@@ -143,7 +142,7 @@ internal static class PeerActivator
             if (!await database.RenewPeerAsync(loaded, renewed, cancellationToken))
                 throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");
             PeerHostLogMessages.StorageRenewed(
-                log, isUpgrade ? DataLossRecovery.Upgraded : options.Renews ? why : DataLossRecovery.Copied, DurationFormat.Of(holdBack));
+                log, isUpgrade ? DataLossRecovery.Upgraded : options.Renews ? why : DataLossRecovery.Copied, holdBack, time.GetUtcNow());
             await ForgetAsync(loaded.Key, loaded.StorageId, options, log, cancellationToken);
         }
         catch (Exception e) when (DatabaseConnectionPool.IsFault(e))

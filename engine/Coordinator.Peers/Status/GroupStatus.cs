@@ -34,6 +34,9 @@ public sealed record GroupStatus(
     /// </summary>
     public DateTimeOffset? HeldBackUntil { get; init; }
 
+    /// <summary>The same as <see cref="HeldBackUntil"/>, but for leases.</summary>
+    internal DateTimeOffset? LeasesHeldBackUntil { get; init; }
+
     /// <summary>
     /// The durability of acknowledged writes, or <see langword="null"/> if this silo has no peer and cannot determine
     /// it.

@@ -36,6 +36,7 @@ internal static class GroupStatusBuilder
             PossibleLevel = UpgradeReadinessCheck.PossibleLevel(view, silos),
             CanGoBack = view.CanGoBack,
             HeldBackUntilMs = view.HeldBackUntilMs,
+            LeasesHeldBackUntilMs = view.LeasesHeldBackUntilMs,
             FailuresTolerated = GroupStatusView.FailuresTolerated((voters, caughtUp)),
             Voters = voters,
             VotersCaughtUp = caughtUp,
@@ -68,11 +69,15 @@ internal static class GroupStatusBuilder
             Upgrade = view.FeatureLevel == 0
                 ? null
                 : new UpgradeStatus(view.FeatureLevel, UpgradeReadinessCheck.PossibleLevel(view, silos), view.CanGoBack),
-            HeldBackUntil = view.HeldBackUntilMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(view.HeldBackUntilMs),
+            HeldBackUntil = TimeOf(view.HeldBackUntilMs),
+            LeasesHeldBackUntil = TimeOf(view.LeasesHeldBackUntilMs),
             Silos = others?.Describe() ?? [],
             Notice = notice,
         };
     }
+
+    /// <summary>Converts a Unix time in milliseconds, where 0 means that there is no such time.</summary>
+    public static DateTimeOffset? TimeOf(long unixMs) => unixMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
 
     /// <summary>Returns the display state of a replica.</summary>
     /// <returns>"leader", "follower", "candidate", "comparing", "suspended", "quarantined" or "stopped".</returns>

@@ -37,6 +37,7 @@ internal static class PeerStatusMapper
             FeatureLevel = status.FeatureLevel,
             PossibleLevel = status.PossibleLevel,
             HeldBackUntilMs = status.HeldBackUntilMs,
+            LeasesHeldBackUntilMs = status.LeasesHeldBackUntilMs,
             Purpose = peer.Addition is { } addition ? PurposeOf(addition) : null,
         };
         foreach (PeerRecord member in membership.Peers)

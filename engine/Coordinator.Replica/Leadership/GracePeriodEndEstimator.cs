@@ -17,9 +17,9 @@ internal sealed class GracePeriodEndEstimator(ReplicaContext replica, LogTimeTra
     /// Returns the Unix time in milliseconds at which the grace period after a restore ends. Returns 0 if there is no
     /// grace period or this replica is not the leader.
     /// </summary>
-    public long ToUnixMs()
+    /// <param name="untilUs">The deadline in log time. Each deadline needs its own estimator.</param>
+    public long ToUnixMs(long untilUs)
     {
-        long untilUs = replica.State.HeldBackUntilUs;
         if (untilUs == 0 || !time.IsRunning)
             return _reportedMs = 0;
         long endsMs = replica.UnixMs + Math.Max(0, untilUs - time.StampUs) / 1000;

@@ -125,6 +125,9 @@ public static class FeatureLevels
     /// <summary>The level from which an operator can end the grace period of a restored group early.</summary>
     public const int HoldBackEnds = 10;
 
+    /// <summary>The level from which the grace period has a separate deadline for leases.</summary>
+    internal const int LeaseGracePeriod = 13;
+
     /// <summary>
     /// The feature level from which a settings rollout's keys have the same permissions as the settings that they
     /// change. From this level, silos also know which settings in a rollout are secret.

@@ -56,9 +56,9 @@ public sealed record StateContents
             Leases = state.Holdings.LeaseCount,
             Waits = claims.Count(claim => !claim.IsHolding),
             CompactedRevision = state.Config.OldestRevision,
-            HeldBackUntilUs = state.Holdings.HeldBackUntilUs,
-            LongestHoldUs = LongestHold(state, claims, lease => lease.Lease!.TtlUs),
-            RemainingHoldUs = LongestHold(state, claims, lease => lease.DueUs - state.LogTimeUs),
+            HeldBackUntilUs = Math.Max(state.Holdings.HeldBackUntilUs, state.Holdings.LeasesHeldBackUntilUs),
+            LongestHoldUs = GracePeriod.Covering(state, isComplete: false).LongestUs,
+            RemainingHoldUs = GracePeriod.Covering(state, isComplete: true).LongestUs,
         };
     }
 
@@ -76,31 +76,5 @@ public sealed record StateContents
                 return records.Key;
         }
         return null;
-    }
-
-    // The longest lock delay during which a former holder may still be using the resource. A longer delay can result
-    // only from a minimum hold time, and in that case the holder has already stopped using the resource.
-    private static readonly long LockDelayMaxUs = Limits.LockDelayMax.Ticks / TimeSpan.TicksPerMicrosecond;
-
-    private static long LongestHold(CoordinationState state, List<LockClaim> claims, Func<LockClaim, long> leaseUs)
-    {
-        long ttlUs = 0;
-        foreach (Session session in state.Sessions.ById.All())
-            ttlUs = Math.Max(ttlUs, session.TtlUs);
-        long delayUs = 0;
-        foreach (LockClaim claim in claims)
-        {
-            ttlUs = Math.Max(ttlUs, claim.Lease is null ? 0 : leaseUs(claim));
-            delayUs = Math.Max(delayUs, claim.LockDelayUs);
-        }
-        long longestUs = ttlUs + delayUs;
-        foreach (HoldingKind kind in LockSnapshotSection.Kinds)
-        {
-            foreach (LockResource resource in state.Holdings.Of(kind).All())
-                longestUs = Math.Max(longestUs, resource.Delay is { } delay ? Math.Min(delay.DueUs - state.LogTimeUs, LockDelayMaxUs) : 0);
-        }
-        // The group might have been saved during the grace period of an earlier restore. Holders from before that
-        // restore can be active until the grace period ends.
-        return Math.Max(longestUs, state.Holdings.HeldBackUntilUs == 0 ? 0 : state.Holdings.HeldBackUntilUs - state.LogTimeUs);
     }
 }

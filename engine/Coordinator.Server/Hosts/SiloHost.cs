@@ -63,10 +63,13 @@ internal abstract class SiloHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// The end of the grace period after a restore, during which no locks are granted. Null if no group is known to be
-    /// in that period.
+    /// The ends of the grace period after a restore. An end is null if no group is known to delay those grants.
     /// </summary>
-    public DateTimeOffset? HeldBackUntil => Gateways.Max(group => group.GetStatus().HeldBackUntil);
+    public (DateTimeOffset? Locks, DateTimeOffset? Leases) GetGracePeriodEnds()
+    {
+        GroupStatus[] groups = [.. Gateways.Select(group => group.GetStatus())];
+        return (groups.Max(group => group.HeldBackUntil), groups.Max(group => group.LeasesHeldBackUntil));
+    }
 
     /// <summary>The lowest feature level of the groups, or null if this silo does not know it.</summary>
     public int? FeatureLevel => Gateways.Min(group => group.KnownFeatureLevel);

@@ -141,6 +141,9 @@ internal static class ClusterCommands
     /// </summary>
     public static async Task<JsonObject> ReadStatusAsync(ParseResult parsed, CancellationToken cancelled)
     {
+        // A connection through the database has no HTTP interface.
+        if (GlobalOptions.DatabaseOf(parsed) is not null)
+            return new JsonObject { ["groups"] = new JsonArray() };
         using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
         return await api.GetAsync("/v1/status", cancelled);
     }
@@ -193,8 +196,8 @@ internal static class ClusterCommands
                 + $"{group.Sessions} sessions; feature level {group.FeatureLevel}"
                 + (group.PossibleFeatureLevel > group.FeatureLevel ? $", {group.PossibleFeatureLevel} can be confirmed" : ""));
         }
-        if (groups.Max(group => group.GrantsHeldBackUntil) is { } until)
-            Console.WriteLine(EndGracePeriodCommand.Describe(until));
+        if (EndGracePeriodCommand.Describe(groups) is { } grace)
+            Console.WriteLine(grace);
         if (status["durability"] is { } durability)
         {
             string servers = durability["faultsTolerated"]!.GetValue<int>() switch

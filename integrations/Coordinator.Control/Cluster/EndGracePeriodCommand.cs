@@ -14,27 +14,26 @@ internal static class EndGracePeriodCommand
         "Clients that held locks before the restore may still be running, and new holders would run concurrently with them. "
         + "Stop all such clients, or make sure that fenced tables reject them. Then confirm with --former-holders-stopped.";
 
-    /// <summary>Returns the message that explains why a restored cluster grants no locks yet.</summary>
-    public static string Describe(DateTimeOffset until) =>
-        $"The cluster was restored and grants no locks until {HumanTimeFormat.Format(until)}, because clients that held locks before "
-        + $"the restore may still be running. If all of those clients have stopped, run \"coordctl end-hold-back\" to end this grace period.";
+    /// <summary>Describes the grace period of the groups, or returns null if they have none.</summary>
+    public static string? Describe(params IReadOnlyList<GroupInfo> groups) => Contracts.GracePeriodText.Of(
+        groups.Max(group => group.GrantsHeldBackUntil), groups.Max(group => group.LeasesHeldBackUntil), time => HumanTimeFormat.Format(time));
 
     /// <summary>Reports a grace period that delays an acquire request. Returns no later than that request.</summary>
     public static async Task ExplainWaitAsync(CoordinatorClient client, string name, Task acquiring)
     {
         using CancellationTokenSource finished = new();
-        Task<DateTimeOffset?> reading = ReadEndAsync();
+        Task<GroupInfo?> reading = ReadGroupAsync();
         await Task.WhenAny(acquiring, reading);
         await finished.CancelAsync();
-        if (await reading is { } until && !acquiring.IsCompleted)
-            await Console.Error.WriteLineAsync($"coordctl: {Describe(until)}");
+        if (await reading is { GrantsHeldBackUntil: not null } group && !acquiring.IsCompleted)
+            await Console.Error.WriteLineAsync($"coordctl: {Describe(group)}");
 
-        async Task<DateTimeOffset?> ReadEndAsync()
+        async Task<GroupInfo?> ReadGroupAsync()
         {
             try
             {
                 await Task.Delay(TimeSpan.FromSeconds(2), finished.Token);
-                return (await client.Cluster.DescribeAsync(await client.Cluster.GroupOfAsync(name, finished.Token), finished.Token)).GrantsHeldBackUntil;
+                return await client.Cluster.DescribeAsync(await client.Cluster.GroupOfAsync(name, finished.Token), finished.Token);
             }
             catch (Exception e) when (e is OperationCanceledException or CoordinatorException or TimeoutException)
             {
@@ -53,6 +52,13 @@ internal static class EndGracePeriodCommand
         {
             if (!parsed.GetValue(stopped))
                 throw new ArgumentException(Risk);
+            if (GlobalOptions.DatabaseOf(parsed) is { } database)
+            {
+                await SessionlessCommandSender.SendAsync(
+                    database, new() { EndHoldBack = new() }, parsed.GetValue(ClusterCommands.Group), GlobalOptions.OptionsOf(parsed),
+                    group => Report(parsed, group, new JsonObject { ["group"] = group, ["grants"] = true }), cancelled);
+                return ExitCode.Done;
+            }
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
             foreach (GroupInfo group in await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled))
@@ -60,10 +66,13 @@ internal static class EndGracePeriodCommand
                 JsonObject response = await api.RequestAsync(
                     HttpMethod.Post, $"/v1/groups/{group.Group}/end-hold-back",
                     new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, cancelled);
-                Console.WriteLine(CommandOutputWriter.IsJson(parsed) ? response.ToJsonString() : $"Group {group.Group} is granting locks.");
+                Report(parsed, group.Group, response);
             }
             return ExitCode.Done;
         });
         return end;
     }
+
+    private static void Report(ParseResult parsed, int group, JsonObject response) =>
+        Console.WriteLine(CommandOutputWriter.IsJson(parsed) ? response.ToJsonString() : $"Group {group} is granting locks.");
 }

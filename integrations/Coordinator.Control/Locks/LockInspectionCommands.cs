@@ -39,8 +39,11 @@ internal static class LockInspectionCommands
                 foreach (string semaphore in semaphores)
                     Console.WriteLine(CommandOutputWriter.Printable($"A holder is also queued for semaphore {semaphore}, possibly as a standby."));
             }
-            if (!CommandOutputWriter.IsJson(parsed) && (await GroupOfAsync(client, parsed.GetRequiredValue(name), cancelled)).GrantsHeldBackUntil is { } until)
-                Console.WriteLine(EndGracePeriodCommand.Describe(until));
+            if (!CommandOutputWriter.IsJson(parsed)
+                && EndGracePeriodCommand.Describe(await GroupOfAsync(client, parsed.GetRequiredValue(name), cancelled)) is { } grace)
+            {
+                Console.WriteLine(grace);
+            }
             return chain.Count > 0 ? ExitCode.Done : ExitCode.No;
         });
         return why;

@@ -1,9 +1,13 @@
 using Coordinator.Client;
+using Coordinator.Contracts;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Checks that the cluster has a quorum and can serve this instance.</summary>
+/// <summary>
+/// Checks that the cluster has a quorum and can serve this instance. A grace period only degrades the result, because
+/// no other instance could get a lock either.
+/// </summary>
 /// <param name="outage">
 /// The outage signal of an in-process cluster, or <see langword="null"/> for a remote cluster. The availability of a
 /// remote cluster is known only from its responses.
@@ -12,6 +16,8 @@ internal sealed class ReadinessHealthCheck(CoordinatorClient client, Coordinator
 {
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
+        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(options.Timeout);
         using CancellationTokenSource asking = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task<Exception?> asked = ClusterProbe.RunAsync(client, options.Key, ReadConsistency.Linearizable, options.Timeout, asking.Token);
         if (outage?.Begun is { } begun && await Task.WhenAny(asked, begun) == begun)
@@ -22,7 +28,24 @@ internal sealed class ReadinessHealthCheck(CoordinatorClient client, Coordinator
         }
         Exception? problem = await asked;
         return problem is null
-            ? HealthCheckResult.Healthy("The cluster is available.")
+            ? await CheckGracePeriodAsync(timeout.Token)
             : new HealthCheckResult(context.Registration.FailureStatus, problem.Message, problem);
+    }
+
+    private async Task<HealthCheckResult> CheckGracePeriodAsync(CancellationToken timeout)
+    {
+        const string Available = "The cluster is available.";
+        try
+        {
+            GroupInfo group = await client.Cluster.DescribeAsync(await client.Cluster.GroupOfAsync(options.Key, timeout), timeout);
+            return GracePeriodText.Of(group.GrantsHeldBackUntil, group.LeasesHeldBackUntil) is { } grace
+                ? HealthCheckResult.Degraded(grace)
+                : HealthCheckResult.Healthy(Available);
+        }
+        catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException or ObjectDisposedException)
+        {
+            // The read has succeeded, so a request limit or a slow status must not take this instance out of service.
+            return HealthCheckResult.Healthy($"{Available} The check for a grace period failed: {e.Message}");
+        }
     }
 }

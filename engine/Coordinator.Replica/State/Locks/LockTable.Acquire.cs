@@ -158,7 +158,7 @@ internal sealed partial class LockTable
 
     private bool IsFree(LockClaim claim, in EntryApplyContext context)
     {
-        if (_gracePeriodDeadline is not null)
+        if (HeldBackUntilUs != 0)
             return false;
         foreach (PerResourceLockClaim part in claim.Parts)
         {

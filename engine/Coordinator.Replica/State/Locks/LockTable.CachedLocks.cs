@@ -37,7 +37,7 @@ internal sealed partial class LockTable
     /// </summary>
     private bool AwaitsCachedLocks(LockClaim claim, in EntryApplyContext context)
     {
-        if (_gracePeriodDeadline is not null)
+        if (HeldBackUntilUs != 0)
             return false;
         long untilUs = 0;
         foreach (PerResourceLockClaim part in claim.Parts)

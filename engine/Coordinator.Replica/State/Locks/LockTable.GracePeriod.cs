@@ -7,20 +7,28 @@ namespace Coordinator.Replica.State;
 /// must have detected that they lost their locks (safety rule 19). Waiting requests keep their places, and requests
 /// that do not wait fail with <c>GrantsHeldBack</c>.
 /// </summary>
+/// <remarks>Invariant: the two deadlines are equal below <see cref="FeatureLevels.LeaseGracePeriod"/>.</remarks>
 internal sealed partial class LockTable
 {
-    private GracePeriodDeadline? _gracePeriodDeadline;
+    private readonly GracePeriodDeadline _nextGraceDeadline = new();
 
-    /// <summary>The log time at which the grace period ends, or 0 if there is none.</summary>
-    public long HeldBackUntilUs => _gracePeriodDeadline?.DueUs ?? 0;
+    /// <summary>The log time until which sessions are granted nothing, or 0 if they have no grace period.</summary>
+    public long HeldBackUntilUs { get; private set; }
+
+    /// <summary>The log time until which no lease is granted, or 0 if leases have no grace period.</summary>
+    public long LeasesHeldBackUntilUs { get; private set; }
 
     private StoredCommandResult NotGranted =>
-        _gracePeriodDeadline is null ? StoredCommandResult.NotAcquired : StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack);
+        HeldBackUntilUs == 0 ? StoredCommandResult.NotAcquired : StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack);
 
-    public void HoldBack(long untilUs)
+    /// <summary>Sets both deadlines of the grace period. The value 0 removes a deadline.</summary>
+    public void HoldBack(long untilUs, long leasesUntilUs)
     {
-        _gracePeriodDeadline = new GracePeriodDeadline { DueUs = untilUs };
-        due.Add(_gracePeriodDeadline);
+        (HeldBackUntilUs, LeasesHeldBackUntilUs) = (untilUs, leasesUntilUs);
+        due.Remove(_nextGraceDeadline);
+        _nextGraceDeadline.DueUs = untilUs == 0 || leasesUntilUs == 0 ? Math.Max(untilUs, leasesUntilUs) : Math.Min(untilUs, leasesUntilUs);
+        if (_nextGraceDeadline.DueUs != 0)
+            due.Add(_nextGraceDeadline);
     }
 
     /// <summary>
@@ -29,18 +37,18 @@ internal sealed partial class LockTable
     /// </summary>
     public StoredCommandResult EndHoldBack(in EntryApplyContext context)
     {
-        if (_gracePeriodDeadline is not null)
-        {
-            jobs.ShortenRegistrationDeadline(_gracePeriodDeadline.DueUs, context.LogTimeUs);
-            EndHoldBack();
-        }
+        if (HeldBackUntilUs != 0)
+            jobs.ShortenRegistrationDeadline(HeldBackUntilUs, context.LogTimeUs);
+        EndGraceDeadlines(upToUs: long.MaxValue);
         return StoredCommandResult.Done();
     }
 
-    private void EndHoldBack()
+    private void EndGraceDeadlines(long upToUs)
     {
-        due.Remove(_gracePeriodDeadline!);
-        _gracePeriodDeadline = null;
+        bool servesWaiters = HeldBackUntilUs != 0 && HeldBackUntilUs <= upToUs;
+        HoldBack(servesWaiters ? 0 : HeldBackUntilUs, LeasesHeldBackUntilUs <= upToUs ? 0 : LeasesHeldBackUntilUs);
+        if (!servesWaiters)
+            return;
         foreach (BlockSortedMap<string, LockResource, OrdinalKeyComparer> resources in _byKind)
         {
             foreach (LockResource resource in resources.All())
@@ -50,7 +58,7 @@ internal sealed partial class LockTable
 }
 
 /// <summary>
-/// The deadline at which the grace period after a restore ends. Its order relative to other objects with the same
+/// The next deadline of the grace period after a restore. Its order relative to other objects with the same
 /// deadline does not matter.
 /// </summary>
 internal sealed class GracePeriodDeadline() : ExpiringItem(id: 0);

@@ -43,8 +43,10 @@ internal sealed partial class LockTable
         };
         PerResourceLockClaim part = CreatePart(claim, HoldingKind.Lease, acquire.Name, isShared: false, permits: 0);
         claim.Parts.Add(part);
-        if (_gracePeriodDeadline is not null || !part.Resource.HasRoomFor(part))
-            return NotGranted.ToApplyResult();
+        if (LeasesHeldBackUntilUs != 0)
+            return StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack).ToApplyResult();
+        if (!part.Resource.HasRoomFor(part))
+            return StoredCommandResult.NotAcquired.ToApplyResult();
         if (LeaseCount >= settings.LeasesMax)
             return StoredCommandResult.Rejected(ErrorCode.TooManyLeases).ToApplyResult();
         if (quotas.Binds(context.Caller) && FindExceeded(claim, owner, waits: false) is { } exceeded)

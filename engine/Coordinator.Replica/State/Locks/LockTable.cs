@@ -64,7 +64,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
         if (item is LockDelay delay)
             EndDelay(delay);
         else if (item is GracePeriodDeadline)
-            EndHoldBack();
+            EndGraceDeadlines(item.DueUs);
         else if (item is MultiLockReservation reservation)
             Yield(reservation, context);
         else if (item is LockClaim { IsHolding: false } wait)

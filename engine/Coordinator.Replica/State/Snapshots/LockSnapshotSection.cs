@@ -88,7 +88,7 @@ internal static class LockSnapshotSection
 
     private static void RestoreHolding(CoordinationState state, SnapshotReader reader, LockClaim claim)
     {
-        if (state.Holdings.HeldBackUntilUs != 0)
+        if ((claim.Lease is null ? state.Holdings.HeldBackUntilUs : state.Holdings.LeasesHeldBackUntilUs) != 0)
             reader.Fail($"the claim of entry {claim.Id} was granted during the grace period.");
         foreach (PerResourceLockClaim part in claim.Parts)
         {

@@ -24,7 +24,7 @@ public static class RestoredState
     /// <param name="holdBackUs">The grace period during which nothing is granted, in log time.</param>
     public static CoordinationState Of(
         CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs) =>
-        Create(saved, membership, start, term, holdBackUs, keepsHistory: false);
+        Create(saved, membership, start, term, GracePeriod.ForAll(holdBackUs), keepsHistory: false);
 
     /// <summary>
     /// The same as <see cref="Of"/>, except that revisions continue from those of <paramref name="saved"/> and their
@@ -32,14 +32,17 @@ public static class RestoredState
     /// assigned.
     /// </summary>
     public static CoordinationState WithHistory(CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs) =>
-        Create(saved, membership, start, term, holdBackUs, keepsHistory: true);
+        Create(saved, membership, start, term, GracePeriod.ForAll(holdBackUs), keepsHistory: true);
 
-    private static CoordinationState Create(
-        CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs, bool keepsHistory)
+    internal static CoordinationState Create(
+        CoordinationState saved, GroupMembership membership, long start, Term term, GracePeriod grace, bool keepsHistory)
     {
         ArgumentNullException.ThrowIfNull(saved);
         ArgumentNullException.ThrowIfNull(membership);
-        ArgumentOutOfRangeException.ThrowIfNegative(holdBackUs);
+        ArgumentOutOfRangeException.ThrowIfNegative(grace.LocksUs, "holdBackUs");
+        // The snapshots of earlier levels store one deadline, which must cover all grants.
+        if (saved.FeatureLevel < FeatureLevels.LeaseGracePeriod)
+            grace = GracePeriod.ForAll(grace.LongestUs);
         if (start <= Math.Max(saved.AppliedIndex, saved.Revision) || start > StartMax)
         {
             throw new ArgumentOutOfRangeException(
@@ -85,11 +88,12 @@ public static class RestoredState
         // lost.
         long? lostUntilMs = keepsHistory ? null : Math.Min(start / 1000, Contracts.AccessRules.UnixMsMax);
         foreach (Job job in saved.Jobs.ByName.All())
-            state.Jobs.Restore(JobRestorer.Of(job, saved.FeatureLevel, EntryApplyContext.After(saved.LogTimeUs, holdBackUs), lostUntilMs));
+            state.Jobs.Restore(JobRestorer.Of(job, saved.FeatureLevel, EntryApplyContext.After(saved.LogTimeUs, grace.LocksUs), lostUntilMs));
         state.Quotas.Restart(state);
-        if (holdBackUs > 0)
-            state.Holdings.HoldBack(EntryApplyContext.After(saved.LogTimeUs, holdBackUs));
+        state.Holdings.HoldBack(DeadlineAfter(grace.LocksUs), DeadlineAfter(grace.LeasesUs));
         return state;
+
+        long DeadlineAfter(long durationUs) => durationUs == 0 ? 0 : EntryApplyContext.After(saved.LogTimeUs, durationUs);
     }
 
     private static void ArchiveHistory(CoordinationState saved, ConfigStore config)

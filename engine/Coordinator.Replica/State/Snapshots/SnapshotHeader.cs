@@ -39,6 +39,8 @@ internal static class SnapshotHeader
         // reads a field that it does not know, because it rejects the snapshot's feature level first (safety rule 25).
         if (state.FeatureLevel >= FeatureLevels.GrantsHeldBack)
             writer.Int64(state.Holdings.HeldBackUntilUs);
+        if (state.FeatureLevel >= FeatureLevels.LeaseGracePeriod)
+            writer.Int64(state.Holdings.LeasesHeldBackUntilUs);
         if (state.FeatureLevel >= FeatureLevels.OperatorsAdminister)
             writer.Flag(state.Settings.OperatorsAdminister);
         if (state.FeatureLevel >= FeatureLevels.TimesOfDay)
@@ -67,11 +69,8 @@ internal static class SnapshotHeader
             FeatureLevel = level,
         };
         reader.Require(origin.CompactedRevision <= origin.Revision, "the compacted revision is greater than the current revision.");
-        long heldBackUntilUs = level >= FeatureLevels.GrantsHeldBack
-            ? reader.Int64("the end of the grace period", 0, long.MaxValue)
-            : 0;
-        reader.Require(
-            heldBackUntilUs == 0 || heldBackUntilUs > origin.LogTimeUs, "the end of the grace period is in the past.");
+        long heldBackUntilUs = level >= FeatureLevels.GrantsHeldBack ? ReadGraceDeadline(reader, origin.LogTimeUs) : 0;
+        long leasesUntilUs = level >= FeatureLevels.LeaseGracePeriod ? ReadGraceDeadline(reader, origin.LogTimeUs) : heldBackUntilUs;
         if (level >= FeatureLevels.OperatorsAdminister)
             settings = settings with { OperatorsAdminister = reader.Flag("whether administration is restricted to operators") };
         TimestampedRevision oldest = default;
@@ -90,8 +89,7 @@ internal static class SnapshotHeader
         {
             var state = new CoordinationState(settings, membership, origin);
             reader.Require(state.Membership.Equals(membership), "the membership is not in canonical form.");
-            if (heldBackUntilUs != 0)
-                state.Holdings.HoldBack(heldBackUntilUs);
+            state.Holdings.HoldBack(heldBackUntilUs, leasesUntilUs);
             state.Config.History.Restore(oldest);
             return state;
         }
@@ -109,6 +107,13 @@ internal static class SnapshotHeader
         int level = reader.Int32("the feature level");
         reader.Require(level >= FeatureLevels.First, $"{level} is not a valid feature level.");
         return level;
+    }
+
+    private static long ReadGraceDeadline(SnapshotReader reader, long logTimeUs)
+    {
+        long untilUs = reader.Int64("the end of the grace period", 0, long.MaxValue);
+        reader.Require(untilUs == 0 || untilUs > logTimeUs, "the end of the grace period is in the past.");
+        return untilUs;
     }
 
     private static StateSettings ReadSettings(SnapshotReader reader)

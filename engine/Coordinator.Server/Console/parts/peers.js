@@ -14,17 +14,21 @@ const spareVoters = group => Math.max(0, group.votersCaughtUp - Math.floor(group
 export const toneOf = group =>
   group.leader === null || group.votersCaughtUp * 2 <= group.voters
     ? 'bad'
-    : group.grantsHeldBackUntil || (spareVoters(group) === 0 && group.voters > 1) || group.votersCaughtUp < group.voters
+    : group.grantsHeldBackUntil ||
+        group.leasesHeldBackUntil ||
+        (spareVoters(group) === 0 && group.voters > 1) ||
+        group.votersCaughtUp < group.voters
       ? 'warn'
       : 'good';
 
 /** Describes the grace period after a restore. */
-export const heldBack = until => `The cluster was restored, so no locks are granted until ${moment(until)}.`;
+export const heldBack = (until, grants = 'locks') => `The cluster was restored, so no ${grants} are granted until ${moment(until)}.`;
 
 export function verdictOf(group) {
   const peers = `${group.votersCaughtUp} of ${plural(group.voters, 'voter')} ${group.voters === 1 ? 'has' : 'have'} caught up`;
   if (group.leader === null) return `No leader: requests wait or are rejected. ${peers}.`;
   if (group.grantsHeldBackUntil) return `${heldBack(group.grantsHeldBackUntil)} ${peers}.`;
+  if (group.leasesHeldBackUntil) return `${heldBack(group.leasesHeldBackUntil, 'leases')} ${peers}.`;
   if (group.voters === 1) return 'The group has a single peer. If that peer fails, the group is unavailable until it recovers.';
   if (spareVoters(group) === 0) return `One more failure makes the group unavailable: ${peers}.`;
   return `Healthy. ${spareOf(group)}`;

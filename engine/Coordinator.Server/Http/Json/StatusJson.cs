@@ -65,7 +65,8 @@ internal sealed record StatusJson(
     private static GroupStatusJson ToJson(GroupStatus status, bool isCompact) => new(
         status.Group, JsonValueFormatter.OmitZero(status.LeaderId), status.Term, status.CommitIndex, status.Revision, status.Sessions, status.Voters,
         status.VotersCaughtUp, status.FailuresTolerated, status.HeldBackUntil, status.Peers.Select(peer => ToJson(peer, isCompact)),
-        status.Notice ?? (status.VotersCaughtUp * 2 <= status.Voters ? DatabaseOutageTracker.Summarize(status) : null), status.LimitedBy);
+        status.Notice ?? (status.VotersCaughtUp * 2 <= status.Voters ? DatabaseOutageTracker.Summarize(status) : null), status.LimitedBy,
+        status.LeasesHeldBackUntil);
 
     private static PeerStatusJson ToJson(PeerStatus peer, bool isCompact) => new(
         peer.PeerId, peer.State, peer.Silo, peer.Database, isCompact ? null : peer.Epoch, isCompact ? null : peer.Term, isCompact ? null : peer.LastIndex,
@@ -78,7 +79,7 @@ internal sealed record StatusJson(
 internal sealed record GroupStatusJson(
     int Group, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] long? Leader, long Term, long CommitIndex, long Revision, int Sessions,
     int Voters, int VotersCaughtUp, int FailuresTolerated, DateTimeOffset? GrantsHeldBackUntil, IEnumerable<PeerStatusJson> Peers, string? Notice,
-    string? LimitedBy);
+    string? LimitedBy, DateTimeOffset? LeasesHeldBackUntil);
 
 internal sealed record PeerStatusJson(
     long Peer, string State, string? Silo, string? Database, long? Epoch, long? Term, long? LastIndex, long? CommitIndex, long AppliedIndex,

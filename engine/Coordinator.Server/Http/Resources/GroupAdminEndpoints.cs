@@ -138,6 +138,7 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
     private static GroupJson ToJson(GroupDescription group) => new(
         group.Group, JsonValueFormatter.OmitZero(group.LeaderPeerId), group.Term, group.CommitIndex, group.Revision, group.Sessions, group.FeatureLevel,
         group.Voters, group.VotersCaughtUp, group.FailuresTolerated, JsonValueFormatter.Time(group.HeldBackUntilMs),
+            JsonValueFormatter.Time(group.LeasesHeldBackUntilMs),
         group.Peers.Select(peer =>
             new PeerJson(peer.PeerId, peer.Role, peer.State, peer.Silo, peer.AppliedIndex, peer.LastIndex, JsonValueFormatter.OmitEmpty(peer.Detail))));
 
@@ -162,7 +163,8 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
 
 internal sealed record GroupJson(
     int Group, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] long? Leader, long Term, long CommitIndex, long Revision, int Sessions,
-    int FeatureLevel, int Voters, int VotersCaughtUp, int FailuresTolerated, DateTimeOffset? GrantsHeldBackUntil, IEnumerable<PeerJson> Peers);
+    int FeatureLevel, int Voters, int VotersCaughtUp, int FailuresTolerated, DateTimeOffset? GrantsHeldBackUntil, DateTimeOffset? LeasesHeldBackUntil,
+    IEnumerable<PeerJson> Peers);
 
 internal sealed record PeerJson(long Peer, string Role, string State, string Silo, long AppliedIndex, long LastIndex, string? Detail);
 

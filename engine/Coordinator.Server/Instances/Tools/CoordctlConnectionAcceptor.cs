@@ -63,6 +63,13 @@ internal static class CoordctlConnectionAcceptor
         await Task.WhenAll(conversations);
     }
 
+    /// <summary>Accepts invitations for a host that never queries <see cref="IsWaitingSql"/>.</summary>
+    public static async Task PollAsync(InstanceDatabase database, RunningSiloHost running, HttpInterfaceOptions interfaces, ILogger log)
+    {
+        await using ITimer polling = TimeProvider.System.CreateTimer(_ => database.Invitations.Raise(), null, PollInterval, PollInterval);
+        await AcceptAsync(database, running, interfaces, log);
+    }
+
     private static async Task<HashSet<Guid>> TakeAsync(NpgsqlConnection connection)
     {
         await using NpgsqlCommand take = new($"DELETE FROM {Waiting} RETURNING sender", connection);

@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
+using Coordinator.Grains;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
@@ -39,6 +40,9 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
 
     /// <summary>Whether this process serves the requests, because no instance accepted its invitation.</summary>
     public bool IsOffline => _offline is not null;
+
+    /// <summary>Whether the database contained no cluster when this connection was opened.</summary>
+    public bool IsEmpty => _offline?.ClusterId == Guid.Empty;
 
     /// <summary>Finds a running instance, or reads the stored state.</summary>
     /// <param name="warn">Receives warnings before this process writes without a running instance.</param>
@@ -91,7 +95,10 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
         if (hasInstanceTables)
         {
             List<InstanceMembershipEntry> listed = await UnreachableInstanceDetector.ReadAsync(connection, cancellationToken);
-            bool mightRun = listed.Count > 0 || await PrimaryInstanceRow.ReadAsync(connection, cancellationToken) is { Address: not null, Lives: true };
+            // An application's own silos can store their membership elsewhere.
+            await using NpgsqlCommand claimed = new(DatabaseOwnershipTable.IsClaimedSql, connection);
+            bool mightRun = listed.Count > 0 || await PrimaryInstanceRow.ReadAsync(connection, cancellationToken) is { Address: not null, Lives: true }
+                || await claimed.ExecuteScalarAsync(cancellationToken) is true;
             for (int invitations = 0; mightRun && invitations < MaxInvitations; invitations++)
             {
                 if (await InviteAsync(cancellationToken))
@@ -110,7 +117,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
         }
         CoordinationState state = await StoredStateReader.ReadAsync(_database, cancellationToken);
         if (state.Membership.ClusterId != Guid.Empty && (!hasInstanceTables || await ServerPresenceLock.IsHeldAsync(connection, cancellationToken)))
-            objection = "The database belongs to a standalone server. Change its settings with --endpoint.";
+            objection = "The database belongs to a standalone server. Connect to that server with --endpoint.";
         _offlineOptions = secrets.OptionsFor(state);
         string caveat = (secrets.Keys.Count > 0, _offlineOptions.Offline!.IsKeyInUse) switch
         {
@@ -136,7 +143,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
         }
     }
 
-    private async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
+    public async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
     {
         if (_offline is not null)
             return InProcessConnection.Open([_offline], _offlineOptions, _offline.ClusterId, NullLogger.Instance, CancellationToken.None);

@@ -84,7 +84,7 @@ internal sealed class CoordctlOfflineGateway(InstanceDatabase database, Coordina
     public override Task<ClusterAnswer> AdministerAsync(ClusterRequest request, CancellationToken abandoned) =>
         _peers is { IsCompletedSuccessfully: true } peers
             ? peers.Result.Groups.Gateways[0].AdministerAsync(request, abandoned)
-            : Task.FromResult(new ClusterAnswer { Error = ErrorCode.ReleaseNotChecked, Message = objection ?? "No application instance is running." });
+            : Task.FromResult(AdministerStored(request));
 
     public override async IAsyncEnumerable<WatchPage> WatchAsync(Watch watch, [EnumeratorCancellation] CancellationToken abandoned)
     {
@@ -112,6 +112,41 @@ internal sealed class CoordctlOfflineGateway(InstanceDatabase database, Coordina
         await ((Task)peers).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (peers.IsCompletedSuccessfully)
             await peers.Result.DisposeAsync();
+    }
+
+    private ClusterAnswer AdministerStored(ClusterRequest request)
+    {
+        string why = objection ?? "No application instance is running.";
+        // Only running instances can show that all of them support a feature level.
+        if (request.ConfirmUpgrade is not null)
+            return new ClusterAnswer { Error = ErrorCode.MemberNotUpgraded, Message = why };
+        if (request.Describe is null || ClusterId == Guid.Empty)
+            return new ClusterAnswer { Error = ErrorCode.ReleaseNotChecked, Message = why };
+        // Log time stops without a leader, so these are the deadlines for an instance that starts now.
+        GracePeriod grace = GracePeriod.RemainingIn(state);
+        long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+        GroupDescription group = new()
+        {
+            Term = state.AppliedTerm.Value,
+            CommitIndex = state.AppliedIndex,
+            Revision = state.Revision,
+            Sessions = state.SessionCount,
+            FeatureLevel = state.FeatureLevel,
+            PossibleLevel = state.FeatureLevel,
+            CanGoBack = state.FeatureLevel <= FeatureLevels.KnownBefore,
+            Voters = state.Membership.ConfState.Voters.Count,
+            HeldBackUntilMs = grace.LocksUs == 0 ? 0 : nowMs + (grace.LocksUs / 1000),
+            LeasesHeldBackUntilMs = grace.LeasesUs == 0 ? 0 : nowMs + (grace.LeasesUs / 1000),
+        };
+        group.Peers.Add(state.Membership.Peers.Select(peer => new PeerDescription
+        {
+            PeerId = peer.Id.Value,
+            Role = state.Membership.ConfState.Voters.Contains(peer.Id) ? "voter" : "learner",
+            State = objection is null ? "stopped" : "unknown",
+            AppliedIndex = state.AppliedIndex,
+            Detail = why,
+        }));
+        return new ClusterAnswer { Group = group };
     }
 
     private async Task<(GroupGateway? Peer, string Why)> FindPeerAsync(bool restarts, CancellationToken abandoned)

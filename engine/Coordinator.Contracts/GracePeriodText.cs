@@ -1,0 +1,31 @@
+using System.ComponentModel;
+using System.Globalization;
+
+namespace Coordinator.Contracts;
+
+/// <summary>The description of a grace period that errors, events, health checks and <c>coordctl</c> share.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public static class GracePeriodText
+{
+    internal const string Remedy = "If all former holders have stopped, run coordctl end-hold-back --former-holders-stopped. "
+        + "If Coordinator runs inside an application, add --database with its connection string.";
+
+    /// <summary>Describes which grants are delayed, until when, and how to end the delay.</summary>
+    /// <param name="locksUntil">The end of the period for sessions' grants, or <see langword="null"/>.</param>
+    /// <param name="leasesUntil">The end of the period for leases, or <see langword="null"/>.</param>
+    /// <param name="format">Formats a time. The default format uses UTC.</param>
+    /// <returns>The description, or <see langword="null"/> if no grant is delayed.</returns>
+    public static string? Of(DateTimeOffset? locksUntil, DateTimeOffset? leasesUntil, Func<DateTimeOffset, string>? format = null)
+    {
+        format ??= time => time.ToString("u", CultureInfo.InvariantCulture);
+        string? delayed = (locksUntil, leasesUntil) switch
+        {
+            ({ } locks, { } leases) when locks == leases => $"No locks or leases are granted until {format(locks)}",
+            ({ } locks, { } leases) => $"No locks are granted until {format(locks)}, and no leases until {format(leases)}",
+            ({ } locks, null) => $"No locks are granted until {format(locks)}",
+            (null, { } leases) => $"No leases are granted until {format(leases)}",
+            _ => null,
+        };
+        return delayed is null ? null : $"{delayed}, the end of the grace period after a restore or database failover. {Remedy}";
+    }
+}
