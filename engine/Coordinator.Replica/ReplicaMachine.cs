@@ -226,7 +226,7 @@ public sealed class ReplicaMachine
         Keys = State.KeyCount,
         ConfigurationBytes = State.ConfigurationBytes,
         HeldBackUntilMs = _holdBack.ToUnixMs(_replica.State.HeldBackUntilUs),
-            LeasesHeldBackUntilMs = _leaseHoldBack.ToUnixMs(_replica.State.Holdings.LeasesHeldBackUntilUs),
+        LeasesHeldBackUntilMs = _leaseHoldBack.ToUnixMs(_replica.State.Holdings.LeasesHeldBackUntilUs),
         Watches = _watches.OpenCount,
         IsOutdated = _history.IsOutdated,
         IsQuiesced = IsQuiesced,
