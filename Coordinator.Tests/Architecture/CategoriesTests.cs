@@ -1,5 +1,6 @@
 using System.Reflection;
 using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Guarantees;
 
 namespace Coordinator.Tests.Architecture;
 
@@ -15,12 +16,21 @@ public sealed class CategoriesTests
     private static readonly Type[] Classes = [.. typeof(CategoriesTests).Assembly.GetTypes().Where(type => type.IsClass)];
 
     [Fact]
-    public void The_only_test_categories_are_Extended_Long_Processes_and_Slow()
+    public void The_only_test_categories_are_Availability_Extended_Long_Processes_and_Slow()
     {
         IEnumerable<MemberInfo> marked = Classes.Concat<MemberInfo>(Classes.SelectMany(type => type.GetMethods()));
-        Assert.Equal(
-            [("Category", "Extended"), ("Category", "Long"), ("Category", "Processes"), ("Category", "Slow")], marked.SelectMany(TraitsOf).Distinct().Order());
+        string[] categories = ["Availability", "Extended", "Long", "Processes", "Slow"];
+        Assert.Equal(categories.Select(category => ("Category", category)), marked.SelectMany(TraitsOf).Distinct().Order());
     }
+
+    [Fact]
+    public void Availability_tests_run_alone_and_not_by_default() => Assert.All(
+        Classes.Where(type => TraitsOf(type).Contains(("Category", "Availability"))),
+        type =>
+        {
+            Assert.Contains(("Category", "Long"), TraitsOf(type));
+            Assert.Contains(type.GetCustomAttributesData(), attribute => attribute.ConstructorArguments is [{ Value: AvailabilityRuns.Name }]);
+        });
 
     [Fact]
     public void Tests_that_start_server_processes_have_the_Processes_category() => Assert.All(

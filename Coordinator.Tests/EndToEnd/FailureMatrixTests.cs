@@ -1,14 +1,16 @@
 using System.Diagnostics;
 using Coordinator.Benchmarks.Matrix.Load;
+using Coordinator.Tests.Guarantees;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
 /// Runs a selection of the failure matrix. No guarantee may be violated, no server may exit, and every healthy client
-/// must be served while the failure lasts. Times and lost locks depend on the CPU, so only the benchmark judges them.
+/// must keep its lock and be served while the failure lasts.
 /// </summary>
-[Collection(SiloProcesses.Name)]
+[Collection(AvailabilityRuns.Name)]
+[Trait("Category", "Availability")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class FailureMatrixTests(ITestOutputHelper output)
@@ -32,7 +34,7 @@ public sealed class FailureMatrixTests(ITestOutputHelper output)
         string[] arguments =
         [
             Path.Combine(SiloProcess.FolderOf("Coordinator.Benchmarks"), "Coordinator.Benchmarks.dll"), "matrix", .. selection,
-            "--binaries", SiloProcess.ProgramFolder, "--hold", "5", "--limit", "120",
+            "--binaries", SiloProcess.ProgramFolder, "--limit", "120",
         ];
         using Process matrix = Process.Start(new ProcessStartInfo("dotnet", arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
         string report = string.Concat(await Task.WhenAll(matrix.StandardOutput.ReadToEndAsync(), matrix.StandardError.ReadToEndAsync()));
@@ -41,6 +43,7 @@ public sealed class FailureMatrixTests(ITestOutputHelper output)
         output.WriteLine(report);
         if (matrix.ExitCode == SafetyViolation)
             throw new SafetyViolationException(report);
-        Assert.True(matrix.ExitCode is 0 or LostLock, report);
+        TimingAssert.True(matrix.ExitCode != LostLock, report);
+        Assert.True(matrix.ExitCode == 0, report);
     }
 }

@@ -1,6 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
+using Coordinator.Tests.Guarantees.Deployments;
 using Coordinator.Tests.Integrations;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Configuration;
@@ -18,9 +19,6 @@ internal static class GuaranteesPrograms
     public const string PausedLock = "shop/paused";
     public const string KilledLock = "shop/killed";
 
-    /// <summary>The host name that selects the application's own Orleans silo instead of a connection mode.</summary>
-    public const string OwnSilo = "OwnSilo";
-
     private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
@@ -34,7 +32,7 @@ internal static class GuaranteesPrograms
     /// <summary>Runs the holder of <see cref="FailedHolderScenario"/> as an application instance.</summary>
     public static async Task HoldAsync(string connectionString, string folder, string host)
     {
-        using IHost instance = CreateBuilder(connectionString, folder, host).Build();
+        using IHost instance = CreateInstance(connectionString, folder, host, options => (options.SessionTtl, options.RequestTimeout) = (Ttl, WaitTimeout));
         await instance.StartAsync();
         await HoldLocksAsync(instance.Services.GetRequiredService<CoordinatorClient>());
     }
@@ -43,35 +41,36 @@ internal static class GuaranteesPrograms
     public static async Task ServeAsync(string connectionString, string folder, string host, string url)
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders();
+        builder.Logging.AddFilter("Microsoft", LogLevel.Warning).AddFilter("Orleans", LogLevel.Warning);
         builder.Services.AddAuthorization();
         Register(builder, connectionString, folder, host);
-        // The Orleans guide adds this call. Without it, a silo waits longer for a killed predecessor before it joins.
-        if (host == OwnSilo)
-            builder.UseOrleans(silo => silo.UseCoordinatorMembership());
         await using WebApplication app = builder.Build();
         app.Urls.Add(url);
         app.MapCoordinator().AllowAnonymous();
         await app.StartAsync();
-        await Console.Out.WriteLineAsync("started");
-        await Console.In.ReadLineAsync();
+        // The input closes if the test process dies.
+        await await Task.WhenAny(app.WaitForShutdownAsync(), Task.Factory.StartNew(
+            Console.ReadLine, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
     }
 
-    public static HostApplicationBuilder CreateBuilder(string connectionString, string folder, string host)
+    public static IHost CreateInstance(string connectionString, string folder, string host, Action<CoordinatorClientOptions>? configure)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         Register(builder, connectionString, folder, host);
-        builder.Services.Configure<CoordinatorClientOptions>(options => (options.SessionTtl, options.RequestTimeout) = (Ttl, WaitTimeout));
-        return builder;
+        builder.Services.Configure<CoordinatorClientOptions>(options => configure?.Invoke(options));
+        return builder.Build();
     }
 
     private static void Register(IHostApplicationBuilder builder, string connectionString, string folder, string host)
     {
         builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString)]);
-        if (host == OwnSilo)
-            InSiloTests.UseSilo(builder, folder);
-        else
+        if (host != nameof(DeploymentKind.OwnSilos))
+        {
             builder.AddCoordinator("shop", options => (options.DataFolder, options.Connections) = (folder, Enum.Parse<InstanceConnections>(host)));
+            return;
+        }
+        InSiloTests.UseSilo(builder, folder);
+        builder.UseOrleans(silo => silo.UseCoordinatorMembership());
     }
 
     private static async Task HoldLocksAsync(CoordinatorClient client)

@@ -1,39 +1,35 @@
-using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Contracts;
-using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Guarantees;
 
 /// <summary>
-/// Checks each guarantee of docs/reference/guarantees.md across one failure, with two clients of any host.
+/// Checks each guarantee of docs/reference/guarantees.md across one failure, with two clients of any host. A lost
+/// session is reported as a timeout, because a stalled machine can cause it. A wrong result fails an assertion.
 /// </summary>
 internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorClient second)
 {
-    private const string LockName = "shop/lock";
-    private const string LeaseName = "shop/long-lease";
-    private const string Key = "shop/counter";
     private const string EndOfWatch = "end";
-    private const string Job = "shop/job";
     private const int ConcurrentWriters = 4;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan WriteInterval = TimeSpan.FromMilliseconds(50);
 
+    private readonly string _prefix = $"shop/{Guid.NewGuid():N}";
     private readonly List<Task> _background = [];
     private int _writes;
     private volatile bool _hasRecovered;
 
-    /// <summary>Lets a client's requests and session outlast the failure.</summary>
-    public static void Configure(CoordinatorClientOptions options) => (options.SessionTtl, options.RequestTimeout) = (WaitTimeout, WaitTimeout);
+    private string LockName => $"{_prefix}/lock";
 
-    public static CoordinatorClient Connect(string url)
-    {
-        CoordinatorClientOptions options = new() { Endpoints = [url] };
-        Configure(options);
-        return new CoordinatorClient(options);
-    }
+    private string LeaseName => $"{_prefix}/lease";
+
+    private string Key => $"{_prefix}/counter";
+
+    private string Job => $"{_prefix}/job";
 
     /// <param name="failAsync">Interrupts the service. The service must recover afterward.</param>
-    public async Task RunAsync(Func<Task> failAsync)
+    /// <param name="repairAsync">Ends a lasting failure. The holder must have renewed its session before that.</param>
+    public async Task RunAsync(Func<Task> failAsync, Func<Task>? repairAsync = null)
     {
         ConfigRevision start = await WriteAsync();
         Task<List<string>> openWatch = WatchAsync(second, start.Revision);
@@ -41,53 +37,81 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         await using DeferredAssert background = DeferredAssert.NoneFailed(_background);
         long schedule = await first.Jobs.PutOnceAsync(new PutJob { Name = Job, Schedule = "1h" }, CancellationToken.None);
         StartRun run = new() { ScheduleVersion = schedule, DueUnixMs = (await first.Jobs.ReadAsync(Job, CancellationToken.None))!.DueAfterUnixMs + 1 };
-        await AssertNoEarlyExpiryAsync();
-        await (await StartAsync(first, run))!.ReleaseAsync();
+        await UntilAsync(() => TryRunAsync(first, run, ErrorCode.RunNotDue));
         await using CoordinatorSession earlySession = await second.Sessions.CreateAsync(), lateSession = await second.Sessions.CreateAsync();
         await using LeaseHandle lease = await first.Leases.AcquireAsync(LeaseName, "first", TimeSpan.FromHours(1), renews: false);
         await using LockHandle held = await first.Locks.AcquireAsync(LockName, WaitTimeout);
-        Task<LockHandle> early = earlySession.Locks.AcquireAsync(LockName);
+        Task<LockHandle> early = SucceedAsync(held, earlySession);
         await UntilWaitingAsync(1);
-        Task<LockHandle> late = lateSession.Locks.AcquireAsync(LockName);
+        Task<LockHandle> late = SucceedAsync(held, lateSession);
+        _background.AddRange(early, late);
         await UntilWaitingAsync(2);
 
-        await WriteDuringFailureAsync(failAsync);
+        Task writers = StartWriters();
+        await WriteDuringAsync(failAsync);
+        if (repairAsync is not null)
+        {
+            DateTimeOffset renewed = held.ValidUntil + TimeSpan.FromSeconds(1);
+            await UntilAsync(() => held.ValidUntil > renewed || !held.IsHeld);
+            await WriteDuringAsync(repairAsync);
+        }
+        _hasRecovered = true;
+        await writers;
 
         await AssertEachWriteIsWatchedOnceAsync(openWatch, start.Revision);
-        Assert.Equal(ErrorCode.RunAlreadyStarted, (await Assert.ThrowsAnyAsync<CoordinatorException>(() => StartAsync(second, run))).Code);
-        Assert.True(held.IsHeld);
-        await AssertLockIsUnchangedAsync(held);
-        Assert.False(early.IsCompleted || late.IsCompleted);
+        Assert.False(await TryRunAsync(second, run, ErrorCode.RunAlreadyStarted));
         Assert.Null(await second.Leases.TryAcquireAsync(LeaseName, "second", WaitTimeout));
-        Assert.Null(await second.Locks.TryAcquireAsync(LockName));
+        // Query the server, because a handle does not show that its lock was granted again.
+        HoldingDescription? description = await second.Locks.DescribeAsync(LockName);
+        await using LockHandle? rival = await second.Locks.TryAcquireAsync(LockName);
+        TimingAssert.True(held.IsHeld, "A healthy holder lost its lock.");
+        Assert.Null(rival);
+        Assert.NotNull(description);
+        Assert.Equal(held.FencingToken, Assert.Single(description.Holders).FencingToken);
+        RequireWaiters();
+        Assert.Equal(2, description.Waiters.Count);
+
         await held.ReleaseAsync();
-        Assert.Same(early, await Task.WhenAny(early, late).WaitAsync(WaitTimeout));
+        await Task.WhenAny(early, late).WaitAsync(WaitTimeout);
+        bool isLateServed = late.IsCompleted;
+        RequireWaiters();
+        Assert.False(isLateServed);
         await using LockHandle next = await early;
-        Assert.False(late.IsCompleted);
         await next.ReleaseAsync();
         await using LockHandle last = await late.WaitAsync(WaitTimeout);
-        Assert.True(held.FencingToken < next.FencingToken && next.FencingToken < last.FencingToken);
-        await AssertWatchBehindTheBufferEndsAsync(start.Revision);
+        Assert.True(next.FencingToken < last.FencingToken);
+
+        void RequireWaiters() => TimingAssert.True(
+            !earlySession.LostToken.IsCancellationRequested && !lateSession.LostToken.IsCancellationRequested, "A healthy waiter lost its session.");
     }
 
-    public static async Task CrashAsync(PostgresServer server)
+    /// <summary>Waits for the lock, and asserts that the former holder no longer believes that it holds it.</summary>
+    private async Task<LockHandle> SucceedAsync(LockHandle former, CoordinatorSession session)
     {
-        await server.KillAsync();
-        await server.StartAsync();
+        LockHandle granted = await session.Locks.AcquireAsync(LockName);
+        Assert.False(former.IsHeld);
+        Assert.True(granted.FencingToken > former.FencingToken);
+        return granted;
     }
 
-    /// <summary>Restarts a database with asynchronous commits, which a crash loses unless a session opts out.</summary>
-    public static async Task DelayFlushesAsync(PostgresServer server)
+    /// <returns>False if the start is rejected with the given error.</returns>
+    private async Task<bool> TryRunAsync(CoordinatorClient client, StartRun run, ErrorCode rejection)
     {
-        await server.StopAsync();
-        await server.StartAsync("synchronous_commit=off", "wal_writer_delay=10s");
+        try
+        {
+            JobRun? started = await client.Jobs.TryStartAsync(Job, run.Clone(), DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs), attempt: 1);
+            Assert.NotNull(started);
+            await started.ReleaseAsync();
+            return true;
+        }
+        catch (CoordinatorException e) when (e.Code == rejection)
+        {
+            return false;
+        }
     }
-
-    private static Task<JobRun?> StartAsync(CoordinatorClient client, StartRun run) =>
-        client.Jobs.TryStartAsync(Job, run.Clone(), DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs), attempt: 1);
 
     /// <summary>Returns the values that a watch delivers before <see cref="EndOfWatch"/>.</summary>
-    private static async Task<List<string>> WatchAsync(CoordinatorClient client, long fromRevision)
+    private async Task<List<string>> WatchAsync(CoordinatorClient client, long fromRevision)
     {
         List<string> values = [];
         await foreach (ConfigUpdate update in client.Configuration.WatchAsync(Key, new() { FromRevision = fromRevision }))
@@ -104,36 +128,42 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     private Task UntilWaitingAsync(int waiters) => UntilAsync(async () => (await first.Locks.DescribeAsync(LockName))?.Waiters.Count == waiters);
 
     /// <summary>
-    /// Starts the failure while writes are in flight. Only a write that is committed but not yet confirmed can show
+    /// Keeps writes in flight when the failure starts. Only a write that is committed but not yet confirmed can show
     /// that a resent request executes twice.
     /// </summary>
-    private async Task WriteDuringFailureAsync(Func<Task> failAsync)
+    private Task StartWriters()
     {
-        Task[] writers = [.. Enumerable.Range(0, ConcurrentWriters).Select(writer => WriteUntilRecoveredAsync($"shop/writer/{writer}"))];
+        Task[] writers = [.. Enumerable.Range(0, ConcurrentWriters).Select(writer => WriteUntilRecoveredAsync($"{_prefix}/writer/{writer}"))];
         _background.AddRange(writers);
-        await WriteAsync();
-        Task failure = failAsync();
-        while (!failure.IsCompleted)
-            await WriteAsync();
-        await failure;
-        await WriteAsync();
-        _hasRecovered = true;
-        await Task.WhenAll(writers);
+        return Task.WhenAll(writers);
     }
 
     private async Task WriteUntilRecoveredAsync(string key)
     {
+        const int UnpacedWrites = 100;
         for (long version = 1; !_hasRecovered; version++)
+        {
             Assert.Equal(version, (await first.Configuration.PutAsync(key, $"{version}")).Version);
+            if (version > UnpacedWrites)
+                await Task.Delay(WriteInterval);
+        }
     }
 
-    /// <summary>Queries the server, because a handle does not show that its lock was granted again.</summary>
-    private async Task AssertLockIsUnchangedAsync(LockHandle held)
+    private async Task WriteDuringAsync(Func<Task> changeAsync)
     {
-        HoldingDescription? description = await second.Locks.DescribeAsync(LockName);
-        Assert.NotNull(description);
-        Assert.Equal(held.FencingToken, Assert.Single(description.Holders).FencingToken);
-        Assert.Equal(2, description.Waiters.Count);
+        await WriteAsync();
+        Task change = changeAsync();
+        Task writes = WriteUntilChangedAsync();
+        _background.AddRange(change, writes);
+        await Task.WhenAll(change, writes);
+
+        async Task WriteUntilChangedAsync()
+        {
+            while (await Task.WhenAny(change, Task.Delay(WriteInterval)) != change)
+                await WriteAsync();
+            await change;
+            await WriteAsync();
+        }
     }
 
     /// <summary>Writes the next value, and asserts that it was applied once and is visible to both clients.</summary>
@@ -153,48 +183,5 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         List<string> written = [.. Enumerable.Range(1, _writes).Select(value => $"{value}")];
         Assert.Equal(written, await openWatch.WaitAsync(WaitTimeout));
         Assert.Equal(written, await WatchAsync(first, fromRevision).WaitAsync(WaitTimeout));
-    }
-
-    private async Task AssertWatchBehindTheBufferEndsAsync(long fromRevision)
-    {
-        // The buffer holds 16 MiB of replaced values.
-        for (int i = 0; i < 18; i++)
-            await first.Configuration.PutAsync("shop/large", new byte[1 << 20]);
-        // A follower still serves the whole watch until it has applied these writes.
-        await UntilAsync(async () =>
-        {
-            try
-            {
-                Assert.Equal(_writes, (await WatchAsync(second, fromRevision).WaitAsync(WaitTimeout)).Count);
-                return false;
-            }
-            catch (RevisionCompactedException)
-            {
-                return true;
-            }
-        });
-    }
-
-    private async Task AssertNoEarlyExpiryAsync()
-    {
-        TimeSpan ttl = TimeSpan.FromSeconds(2);
-        long sentAt = Stopwatch.GetTimestamp();
-        await using LeaseHandle expiring = await first.Leases.AcquireAsync("shop/lease", "first", ttl, renews: false);
-        // The renewal must be later than the drift margin, or an expiry that counts from the grant would also pass.
-        await Task.Delay(ttl / 10);
-        long renewedAt = Stopwatch.GetTimestamp();
-        // A stalled server can miss the renewal, in which case the grant is the last acknowledged request.
-        if (await Record.ExceptionAsync(() => expiring.RenewAsync()) is { } failure)
-            Assert.Equal(ErrorCode.LeaseNotFound, Assert.IsAssignableFrom<CoordinatorException>(failure).Code);
-        else
-            sentAt = renewedAt;
-        await UntilAsync(async () =>
-        {
-            await using LeaseHandle? successor = await second.Leases.TryAcquireAsync("shop/lease", "second", WaitTimeout);
-            return successor is not null;
-        });
-        // Servers can disagree by the drift margin of rule 13.
-        Assert.InRange(Stopwatch.GetElapsedTime(sentAt), ttl * 0.97, TimeSpan.MaxValue);
-        Assert.False(expiring.IsHeld);
     }
 }

@@ -43,6 +43,9 @@ internal sealed class EarlierVersionBuild
     /// </summary>
     public static EarlierVersionBuild PreviousRelease { get; } = new("da73953e05a08b9561992de0f1253682c86e78cf", AddLoadProjectAsync);
 
+    /// <summary>The last release that keeps the Orleans membership in one database, at feature level 11.</summary>
+    public static EarlierVersionBuild BeforeQuorumMembership { get; } = new("1229537c663f05b2e6650f39ddb57653e300ea20", AddLoadProjectAsync);
+
     /// <summary>The reason why the release cannot be built, or null if it can.</summary>
     public string? SkipReason => _obstacle.Value;
 
@@ -78,7 +81,7 @@ internal sealed class EarlierVersionBuild
         string source = Path.Combine(_folder, "source");
         if (!File.Exists(Marker))
             await ExtractAsync(source);
-        else if (this != PreviousRelease || File.GetLastWriteTimeUtc(Marker) > File.GetLastWriteTimeUtc(LoadSource))
+        else if (this == FirstRelease || File.GetLastWriteTimeUtc(Marker) > File.GetLastWriteTimeUtc(LoadSource))
             return;
 
         // Do not treat warnings as errors, because a newer compiler may warn about the old code. The shared compiler

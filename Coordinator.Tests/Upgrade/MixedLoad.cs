@@ -35,10 +35,10 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
     /// Whether the servers run the previous release. That release reports <c>CanGoBack</c> as false, because there the
     /// property describes a rollback to an even earlier release.
     /// </param>
-    public async Task AssertUnconfirmedAsync(bool isPrevious)
+    public async Task AssertUnconfirmedAsync(bool isPrevious, int previousLevel = FeatureLevels.KnownBefore)
     {
         (int level, _, bool canGoBack) = await _running[^1].RunAsync("describe");
-        Assert.Equal((FeatureLevels.KnownBefore, !isPrevious), (level, canGoBack));
+        Assert.Equal((previousLevel, !isPrevious), (level, canGoBack));
     }
 
     public async Task ConfirmUpgradeAsync()

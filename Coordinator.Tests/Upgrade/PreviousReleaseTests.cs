@@ -1,4 +1,5 @@
 using Coordinator.InApplication;
+using Coordinator.Replica.State;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Postgres;
@@ -73,32 +74,13 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     }
 
     [UpgradeFact]
-    [Trait("Category", "Extended")]
-    public async Task Orleans_servers_with_a_database_per_peer_move_their_membership_only_after_the_confirmation()
-    {
-        RunningCluster cluster = new() { IsOrleans = true, ProgramFolder = await EarlierVersionBuild.PreviousRelease.FolderAsync() };
-        bool hasMoved = false;
-        try
-        {
-            await cluster.InitializeAsync();
-            await ReplaceServersAsync("client", cluster.Urls, async (silo, program) =>
-            {
-                cluster.ProgramFolder = program;
-                await cluster.Silo(silo).StopAsync();
-                Assert.False(HasMoved() && program != SiloProcess.ProgramFolder);
-                cluster.Start(silo);
-                await cluster.AwaitAllAsync();
-            });
-            await UntilAsync(() => Task.FromResult(HasMoved()), "the membership has moved");
-        }
-        finally
-        {
-            await cluster.DisposeAsync();
-        }
+    public Task Orleans_servers_with_a_database_per_peer_upgrade_and_roll_back_under_load() =>
+        ReplaceServersWithOwnDatabasesAsync(EarlierVersionBuild.PreviousRelease, FeatureLevels.KnownBefore);
 
-        bool HasMoved() =>
-            hasMoved |= RunningCluster.All.Any(silo => cluster.Silo(silo).Output.Contains("membership is now stored", StringComparison.Ordinal));
-    }
+    [UpgradeFact]
+    [Trait("Category", "Extended")]
+    public Task Orleans_servers_with_a_database_per_peer_move_their_membership_only_after_the_confirmation() =>
+        ReplaceServersWithOwnDatabasesAsync(EarlierVersionBuild.BeforeQuorumMembership, FeatureLevels.QuorumMembership - 1);
 
     [UpgradeFact]
     public Task Directly_connected_application_instances_upgrade_and_roll_back_under_load() => ReplaceInstancesAsync(InstanceConnections.Direct);
@@ -108,14 +90,44 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     public Task Application_instances_connected_through_the_database_upgrade_and_roll_back_under_load() =>
         ReplaceInstancesAsync(InstanceConnections.ThroughDatabase);
 
+    private async Task ReplaceServersWithOwnDatabasesAsync(EarlierVersionBuild release, int level)
+    {
+        RunningCluster cluster = new() { IsOrleans = true, ProgramFolder = await release.FolderAsync() };
+        bool hasMoved = false;
+        try
+        {
+            await cluster.InitializeAsync();
+            await ReplaceServersAsync("client", cluster.Urls, ReplaceAsync, release, level);
+            await UntilAsync(HasMoved, "the membership has moved");
+        }
+        finally
+        {
+            await cluster.DisposeAsync();
+        }
+
+        async Task ReplaceAsync(int silo, string program)
+        {
+            cluster.ProgramFolder = program;
+            await cluster.Silo(silo).StopAsync();
+            Assert.False(HasMoved() && program != SiloProcess.ProgramFolder && level < FeatureLevels.QuorumMembership);
+            cluster.Start(silo);
+            await cluster.AwaitAllAsync();
+        }
+
+        bool HasMoved() =>
+            hasMoved |= RunningCluster.All.Any(silo => cluster.Silo(silo).Output.Contains("membership is now stored", StringComparison.Ordinal));
+    }
+
     /// <summary>Upgrades and rolls back all servers under load, and then confirms the upgrade.</summary>
     /// <param name="replace">
     /// Restarts a server with the build in the given folder, and waits until all servers are running again.
     /// </param>
-    private async Task ReplaceServersAsync(string client, string[] urls, Func<int, string, Task> replace)
+    private async Task ReplaceServersAsync(
+        string client, string[] urls, Func<int, string, Task> replace, EarlierVersionBuild? release = null, int level = FeatureLevels.KnownBefore)
     {
-        string previous = await EarlierVersionBuild.PreviousRelease.FolderAsync();
-        using MixedLoad load = new(await EarlierVersionBuild.PreviousRelease.LoadProgramAsync());
+        release ??= EarlierVersionBuild.PreviousRelease;
+        string previous = await release.FolderAsync();
+        using MixedLoad load = new(await release.LoadProgramAsync());
         // The first client wins the leader election. One old and one new client remain waiting candidates until the
         // upgrade has been confirmed.
         LoadProcess leader = load.Start(isPrevious: true, [client, .. urls]);
@@ -131,7 +143,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
                 await replace(silo, goesBack ? previous : SiloProcess.ProgramFolder);
                 await load.ProgressAsync();
             }
-            await load.AssertUnconfirmedAsync(isPrevious: goesBack);
+            await load.AssertUnconfirmedAsync(isPrevious: goesBack, level);
         }
         await load.ConfirmUpgradeAsync();
         await replace(0, SiloProcess.ProgramFolder);

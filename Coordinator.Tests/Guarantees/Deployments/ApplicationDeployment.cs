@@ -1,0 +1,117 @@
+using System.Collections.Concurrent;
+using Coordinator.Client;
+using Coordinator.Tests.Client;
+using Coordinator.Tests.EndToEnd;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Coordinator.Tests.Guarantees.Deployments;
+
+/// <summary>
+/// An application that hosts Coordinator. One instance is a process that can fail, and each client belongs to another
+/// instance in the test process. Invariant: the process runs alone between tests, and therefore leads when one starts.
+/// </summary>
+internal sealed class ApplicationDeployment(DeploymentKind kind) : Deployment
+{
+    private readonly TestSiloFolder _home = new();
+    private readonly List<IHost> _instances = [];
+    private readonly ConcurrentQueue<string> _log = [];
+    private string _connectionString = "";
+    private DatabaseRoute? _route;
+    private UserProcess? _process;
+    private Task _exit = Task.CompletedTask;
+    private bool _isSuspected;
+
+    public override string HolderArguments => $"{_connectionString}\n{_home.Folder}\n{kind}";
+
+    public override string Log => string.Join('\n', _log);
+
+    protected override string[] Urls => [$"{_home.Address}coordinator"];
+
+    public override async Task StartAsync()
+    {
+        string database = await AddDatabaseAsync();
+        _connectionString = Databases[0].ConnectionString(database);
+        _route = new DatabaseRoute(Databases[0], database);
+        await RepairAsync();
+    }
+
+    public override async Task<CoordinatorClient> ConnectAsync(Action<CoordinatorClientOptions>? configure = null)
+    {
+        _instances.Add(GuaranteesPrograms.CreateInstance(_connectionString, _home.Folder, $"{kind}", configure));
+        await _instances[^1].StartAsync();
+        CoordinatorClient client = _instances[^1].Services.GetRequiredService<CoordinatorClient>();
+        await UntilServedAsync(client);
+        return client;
+    }
+
+    public override async Task CloseClientsAsync()
+    {
+        await base.CloseClientsAsync();
+        foreach (IHost instance in _instances)
+        {
+            await instance.StopAsync();
+            instance.Dispose();
+        }
+        _instances.Clear();
+    }
+
+    public override async Task SignalLeaderAsync(UnixSignal signal)
+    {
+        if (!_isSuspected || !_exit.IsCompleted)
+            UnixSignals.Send(_process!.Pid, signal);
+        _isSuspected = signal == UnixSignal.Stop;
+        if (_isSuspected)
+            return;
+        await UntilAsync(() => _exit.IsCompleted);
+        _process!.Dispose();
+        _process = null;
+    }
+
+    public override Task CutLeaderFromDatabaseAsync()
+    {
+        _isSuspected = true;
+        return _route!.CutAsync();
+    }
+
+    public override Task KillProcessesAsync() => SignalLeaderAsync(UnixSignal.Kill);
+
+    public override async Task StartProcessesAsync()
+    {
+        if (_process is null)
+        {
+            _process = UserProcess.Start(GuaranteesPrograms.WebApp, $"{_route!.ConnectionString}\n{_home.Folder}\n{kind}\n{_home.Address}");
+            _exit = _process.FollowAsync(_log.Enqueue);
+        }
+        Assert.False(_exit.IsCompleted, "The instance exited unexpectedly.");
+        UnixSignals.Send(_process.Pid, UnixSignal.Continue);
+        await using CoordinatorClient client = new(Urls[0]);
+        await UntilServedAsync(client);
+    }
+
+    public override async Task RepairAsync()
+    {
+        // Orleans terminates an application's own silo once it learns that it was declared dead, so restart that silo.
+        if (_isSuspected && kind == DeploymentKind.OwnSilos)
+            await KillProcessesAsync();
+        _route!.Open();
+        await base.RepairAsync();
+    }
+
+    public override async ValueTask DisposeAsync()
+    {
+        await CloseClientsAsync();
+        if (!_exit.IsCompleted)
+            await KillProcessesAsync();
+        _process?.Dispose();
+        if (_route is not null)
+            await _route.DisposeAsync();
+        await base.DisposeAsync();
+        _home.Dispose();
+    }
+
+    private static async Task UntilServedAsync(CoordinatorClient client)
+    {
+        await using LockHandle held = await client.Locks.AcquireAsync("shop/ready", TimeSpan.FromMinutes(2));
+    }
+}

@@ -1,0 +1,77 @@
+using Coordinator.Client;
+using Coordinator.Tests.EndToEnd;
+using Xunit.Abstractions;
+
+namespace Coordinator.Tests.Guarantees.Deployments;
+
+/// <summary>
+/// The events across which every deployment keeps the guarantees of docs/reference/guarantees.md, unless
+/// <see cref="DeploymentExclusions"/> lists a reason. In an application, the leader is the primary instance.
+/// </summary>
+[Collection(AvailabilityRuns.Name)]
+[TestCaseOrderer("Coordinator.Tests.Guarantees.Deployments.DeclarationOrder", "Coordinator.Tests")]
+[Trait("Category", "Availability")]
+[Trait("Category", "Long")]
+[Trait("Category", "Processes")]
+public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputHelper output) : IClassFixture<DeploymentFixture>
+{
+    [Fact]
+    public Task The_leader_stops() => TakeOverAsync(deployment => deployment.SignalLeaderAsync(UnixSignal.Terminate));
+
+    [Fact]
+    public Task The_leader_is_killed() => TakeOverAsync(deployment => deployment.SignalLeaderAsync(UnixSignal.Kill));
+
+    [Fact]
+    public Task The_leader_is_paused() => TakeOverAsync(deployment => deployment.SignalLeaderAsync(UnixSignal.Stop));
+
+    [Fact]
+    public Task The_leader_loses_its_database() => TakeOverAsync(deployment => deployment.CutLeaderFromDatabaseAsync());
+
+    [Fact]
+    public Task All_databases_crash() => RunAsync(async deployment =>
+        await new GuaranteesScenario(await deployment.ConnectAsync(OutlastOutage), await deployment.ConnectAsync(OutlastOutage)).RunAsync(async () =>
+        {
+            await Task.WhenAll(deployment.Databases.Select(database => database.KillAsync()));
+            await deployment.RepairAsync();
+        }));
+
+    [Fact]
+    public Task All_processes_are_killed() => RestartAsync(_ => Task.CompletedTask);
+
+    /// <summary>Orleans servers pass this test only if their membership has moved out of the first database.</summary>
+    [Fact]
+    public Task All_processes_restart_without_the_first_database() => RestartAsync(deployment => deployment.Databases[0].KillAsync());
+
+    [Fact]
+    public Task A_holder_is_paused_or_killed() =>
+        RunAsync(async deployment => await FailedHolderScenario.RunAsync(await deployment.ConnectAsync(), deployment.HolderArguments));
+
+    [Fact]
+    public Task A_lease_expires() =>
+        RunAsync(async deployment => await ExpiryScenario.ExpireLeaseAsync(await deployment.ConnectAsync(), await deployment.ConnectAsync()));
+
+    [Fact]
+    public Task A_watch_falls_behind_the_buffer() =>
+        RunAsync(async deployment => await ExpiryScenario.OverflowWatchBufferAsync(await deployment.ConnectAsync(), await deployment.ConnectAsync()));
+
+    /// <summary>Returns the deployment that a derived class is named after.</summary>
+    internal static DeploymentKind KindOf(Type tests) => Enum.Parse<DeploymentKind>(tests.Name);
+
+    /// <summary>No deployment promises to end a total outage within the default TTL.</summary>
+    private static void OutlastOutage(CoordinatorClientOptions options) => options.SessionTtl = options.RequestTimeout = TimeSpan.FromMinutes(2);
+
+    /// <summary>Requires that clients with default options keep their locks, and that no request fails.</summary>
+    private Task TakeOverAsync(Func<Deployment, Task> failAsync) => RunAsync(async deployment =>
+        await new GuaranteesScenario(await deployment.ConnectAsync(), await deployment.ConnectAsync())
+            .RunAsync(() => failAsync(deployment), deployment.RepairAsync));
+
+    private Task RestartAsync(Func<Deployment, Task> meanwhileAsync) => RunAsync(deployment =>
+        new GuaranteesScenario(deployment.ConnectRemotely(OutlastOutage), deployment.ConnectRemotely(OutlastOutage)).RunAsync(async () =>
+        {
+            await deployment.KillProcessesAsync();
+            await meanwhileAsync(deployment);
+            await deployment.StartProcessesAsync();
+        }));
+
+    private Task RunAsync(Func<Deployment, Task> test) => fixture.RunAsync(KindOf(GetType()), output, test);
+}

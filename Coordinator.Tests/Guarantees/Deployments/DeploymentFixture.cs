@@ -1,0 +1,37 @@
+using Xunit.Abstractions;
+
+namespace Coordinator.Tests.Guarantees.Deployments;
+
+/// <summary>Passes one cluster from each test of a class to the next, and replaces it after a failed test.</summary>
+public sealed class DeploymentFixture : IAsyncLifetime
+{
+    private Deployment? _deployment;
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public async Task DisposeAsync()
+    {
+        if (Interlocked.Exchange(ref _deployment, null) is { } deployment)
+            await deployment.DisposeAsync();
+    }
+
+    internal async Task RunAsync(DeploymentKind kind, ITestOutputHelper output, Func<Deployment, Task> test)
+    {
+        bool isNew = _deployment is null;
+        Deployment deployment = _deployment ??= Deployment.Create(kind);
+        try
+        {
+            await (isNew ? deployment.StartAsync() : deployment.RepairAsync());
+            await test(deployment);
+            await deployment.CloseClientsAsync();
+        }
+        catch
+        {
+            output.WriteLine(deployment.Log);
+            // A failed cleanup must not replace the test's error, which can be a safety violation.
+            if (await Record.ExceptionAsync(DisposeAsync) is { } cleanup)
+                output.WriteLine($"The cleanup also failed: {cleanup}");
+            throw;
+        }
+    }
+}

@@ -1,0 +1,28 @@
+using Xunit.Abstractions;
+
+namespace Coordinator.Tests.Guarantees.Deployments;
+
+/// <summary>Runs <see cref="DeploymentContract"/> for each <see cref="DeploymentKind"/>.</summary>
+public static class DeploymentTests
+{
+    public sealed class DatabasePerPeer(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+
+    public sealed class Direct(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+
+    public sealed class ThroughDatabase(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+
+    [Trait("Category", "Extended")]
+    public sealed class SharedDatabase(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+
+    [Trait("Category", "Extended")]
+    public sealed class SingleServer(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+
+    [Trait("Category", "Extended")]
+    public sealed class ClusterHost(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+
+    [Trait("Category", "Extended")]
+    public sealed class EmbeddedHost(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+
+    [Trait("Category", "Extended")]
+    public sealed class OwnSilos(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+}
