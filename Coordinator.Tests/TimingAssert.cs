@@ -2,7 +2,7 @@ namespace Coordinator.Tests;
 
 /// <summary>
 /// Asserts a condition that a stalled machine can violate, such as "no request timed out". The failure is a timeout,
-/// which <c>.ci/run</c> retries once in a process test. Never use this class for a safety condition.
+/// which <c>.ci/run</c> retries in a process or availability test. Never use it for a safety condition.
 /// </summary>
 internal static class TimingAssert
 {

@@ -4,8 +4,6 @@ on:
   push:
     branches: [main]
   pull_request:
-  schedule:
-    - cron: "17 2 * * *"
 
 permissions:
   contents: read
@@ -17,7 +15,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 60 }}
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
         with:
@@ -26,7 +24,9 @@ jobs:
       - uses: actions/setup-dotnet@v4
         with:
           global-json-file: global.json
-      - run: .ci/run ${{ github.event_name == 'schedule' && '--extended' || '' }}
+      # Ubuntu restricts the user namespaces in which the failure matrix creates its machines.
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

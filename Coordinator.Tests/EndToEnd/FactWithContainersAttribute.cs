@@ -14,15 +14,12 @@ public sealed class FactWithContainersAttribute : FactAttribute
     public FactWithContainersAttribute() => Skip = Problem.Value;
 
     /// <summary>Runs a script in new namespaces, and returns the reason if that fails.</summary>
-    internal static string? Try(string script)
+    internal static string? Try(string script, params string[] options)
     {
         try
         {
-            using Process tried = Process.Start(new ProcessStartInfo("unshare")
-            {
-                ArgumentList = { "--net", "--mount", "--pid", "--ipc", "--fork", "--mount-proc", "sh", "-ec", script },
-                RedirectStandardError = true,
-            })!;
+            string[] arguments = [.. options, "--net", "--mount", "--pid", "--ipc", "--fork", "--mount-proc", "sh", "-ec", script];
+            using Process tried = Process.Start(new ProcessStartInfo("unshare", arguments) { RedirectStandardError = true })!;
             string said = tried.StandardError.ReadToEnd();
             tried.WaitForExit();
             return tried.ExitCode == 0 ? null : $"Containers cannot be created on this machine: {said.Trim()}";

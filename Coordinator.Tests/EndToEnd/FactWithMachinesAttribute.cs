@@ -9,7 +9,7 @@ public sealed class FactWithMachinesAttribute : FactAttribute
         ip link add bridge0 type bridge
         ip link add type veth
         nft add table ip failures
-        """));
+        """, Environment.IsPrivilegedProcess ? [] : ["--map-root-user"]));
 
     public FactWithMachinesAttribute() => Skip = Problem.Value;
 }

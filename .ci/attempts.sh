@@ -1,0 +1,63 @@
+# Runs tests for .ci/run, and repeats those whose failure a stalled machine can explain. Needs results.sh and $results.
+
+# The seconds that all repeated availability tests of a run share. No attempt starts after they are used up.
+allowance=600
+passed=0 skipped=0 failed= reports=
+
+# Runs tests and writes the result files to the directory $1. Failed tests are evaluated later from those files, so only
+# another error fails the function.
+attempt() {
+  local folder=$1
+  shift
+  dotnet test Coordinator.sln --logger trx --results-directory "$folder" "$@" </dev/null ||
+    { [ -n "$(tests_that Failed "$folder"/*.trx)" ] && ! grep -qs 'run was aborted' "$folder"/*.trx; }
+}
+
+# Sums the attribute $1 over the <Counters …/> elements of the result files in the directory $2.
+count() {
+  cat "$2"/*.trx 2>/dev/null | tr '\n' ' ' | grep -o '<Counters [^>]*>' |
+    grep -o " $1=\"[0-9]*\"" | tr -dc '0-9\n' | awk '{ sum += $1 } END { print sum + 0 }'
+}
+
+# Prints the sorted lines of $1 that $2 lacks.
+without() { comm -23 <(grep . <<<"$1" | sort -u) <(sort -u <<<"$2"); }
+
+# Runs the tests that the remaining arguments select, under the name $1. $2 is the category whose tests are repeated:
+# Processes allows two attempts, and Availability allows three within the allowance.
+run_tests() {
+  local name=$1 category=$2 folder=$results/$1 attempts=2 number=1 code=0 pending final= failures test executed startedAt
+  shift 2
+  [ "$category" != Availability ] || attempts=3
+  rm -rf "$folder"
+  attempt "$folder/1" "$@" || code=1
+  executed=$(count executed "$folder/1")
+  # Besides failing, an executed test can end in an error or a timeout, or be aborted.
+  ((executed > 0 && executed == $(count passed "$folder/1") + $(count failed "$folder/1"))) || code=1
+
+  while true; do
+    failures=$(tests_that Failed "$folder/$number"/*.trx)
+    pending=
+    if [ -n "$failures" ]; then
+      while read -r test; do
+        reports+="Attempt $number failed in $name: $test"$'\n'"$(failure_of "$test" "$folder/$number"/*.trx)"$'\n'
+      done <<<"$failures"
+      if ((number < attempts)) && [[ $category != Availability || $allowance -gt 0 ]]; then
+        pending=$(retryable "$folder/$number"/*.trx <<<"$failures")
+      fi
+    fi
+    final+=$'\n'$(without "$failures" "$pending")
+    [ -n "$pending" ] || break
+
+    number=$((number + 1)) startedAt=$SECONDS
+    attempt "$folder/$number" --no-build --filter "($(filter_of <<<"$pending"))&Category=$category" -- xUnit.MaxParallelThreads=1 || code=1
+    [ "$category" != Availability ] || allowance=$((allowance - SECONDS + startedAt))
+    # A test outside the category did not run again.
+    final+=$'\n'$(without "$pending" "$(tests_that '\(Passed\|Failed\)' "$folder/$number"/*.trx)")
+  done
+
+  final=$(without "$final" "")
+  passed=$((passed + executed - $(grep -c . <<<"$final")))
+  skipped=$((skipped + $(count total "$folder/1") - executed))
+  [ -z "$final" ] || { failed+=$final$'\n'; code=1; }
+  return "$code"
+}
