@@ -32,7 +32,8 @@ internal static class GuaranteesPrograms
     /// <summary>Runs the holder of <see cref="FailedHolderScenario"/> as an application instance.</summary>
     public static async Task HoldAsync(string connectionString, string folder, string host)
     {
-        using IHost instance = CreateInstance(connectionString, folder, host, options => (options.SessionTtl, options.RequestTimeout) = (Ttl, WaitTimeout));
+        using IHost instance =
+            CreateBuilder(connectionString, folder, host, options => (options.SessionTtl, options.RequestTimeout) = (Ttl, WaitTimeout)).Build();
         await instance.StartAsync();
         await HoldLocksAsync(instance.Services.GetRequiredService<CoordinatorClient>());
     }
@@ -53,12 +54,12 @@ internal static class GuaranteesPrograms
             Console.ReadLine, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
     }
 
-    public static IHost CreateInstance(string connectionString, string folder, string host, Action<CoordinatorClientOptions>? configure)
+    public static HostApplicationBuilder CreateBuilder(string connectionString, string folder, string host, Action<CoordinatorClientOptions>? configure = null)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         Register(builder, connectionString, folder, host);
         builder.Services.Configure<CoordinatorClientOptions>(options => configure?.Invoke(options));
-        return builder.Build();
+        return builder;
     }
 
     private static void Register(IHostApplicationBuilder builder, string connectionString, string folder, string host)

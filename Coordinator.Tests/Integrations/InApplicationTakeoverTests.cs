@@ -1,4 +1,3 @@
-using Coordinator.Client;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
@@ -10,7 +9,6 @@ using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Npgsql;
 using ILocalSiloDetails = Orleans.Runtime.ILocalSiloDetails;
 
 namespace Coordinator.Tests.Integrations;
@@ -19,47 +17,6 @@ namespace Coordinator.Tests.Integrations;
 [Trait("Category", "Slow")]
 public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplicationTest(server)
 {
-    [Theory]
-    [InlineData(InstanceConnections.Direct)]
-    [InlineData(InstanceConnections.ThroughDatabase)]
-    public async Task The_last_instance_with_a_database_takes_over_and_keeps_its_lock(InstanceConnections connections)
-    {
-        PostgresProxy database = new(Server.SocketPath);
-        string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString;
-        IHost primary = await StartReadyAsync(connections, through), standby = await StartReadyAsync(connections, through);
-        IHost survivor = await StartReadyAsync(connections);
-        await using LockHandle held = await Of(survivor).Locks.AcquireAsync("orders", WaitTimeout);
-
-        await database.DisposeAsync();
-
-        await PutAsync(survivor, "alone");
-        await UntilAsync(() => Task.FromResult(ListsFailure(survivor)));
-        await using PostgresProxy back = new(Server.SocketPath, database.Port);
-        await Task.WhenAll(PutAsync(primary, "back"), PutAsync(standby, "back"));
-        Assert.Null(await Of(primary).Locks.TryAcquireAsync("orders"));
-        Assert.True(held.IsHeld);
-        await StopAsync(primary);
-        await StopAsync(standby);
-    }
-
-    [Theory]
-    [InlineData(InstanceConnections.Direct)]
-    [InlineData(InstanceConnections.ThroughDatabase)]
-    public async Task A_primary_that_can_write_everything_except_its_peer_is_replaced(InstanceConnections connections)
-    {
-        await StartReadyAsync(connections, $"{ConnectionString};Application Name=broken");
-        IHost survivor = await StartReadyAsync(connections);
-
-        await ExecuteAsync(
-            """
-            CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE io_error; END $$;
-            CREATE TRIGGER reject BEFORE UPDATE ON coordinator.peer
-            FOR EACH ROW WHEN (current_setting('application_name') = 'broken') EXECUTE FUNCTION reject()
-            """);
-
-        await PutAsync(survivor, "after");
-    }
-
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
@@ -132,7 +89,7 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
 
     private static SiloHost? HostOf(IHost instance) => instance.Services.GetRequiredService<InApplicationSiloHost>().Running;
 
-    private static bool ListsFailure(IHost instance) => HostOf(instance)!.Groups[0].GetStatus().Silos.Any(silo => silo.Link == "down");
+    internal static bool ListsFailure(IHost instance) => HostOf(instance)!.Groups[0].GetStatus().Silos.Any(silo => silo.Link == "down");
 
     /// <summary>Lists an active instance whose port is closed, and whose heartbeat timeout outlasts the test.</summary>
     private async Task<int> ListUnreachableAsync()
@@ -146,11 +103,10 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
         return port;
     }
 
-    private async Task<IHost> StartReadyAsync(InstanceConnections connections, string? connectionString = null, byte[]? secretKey = null)
+    private async Task<IHost> StartReadyAsync(InstanceConnections connections, byte[]? secretKey = null)
     {
-        HostApplicationBuilder builder = Builder(connectionString);
+        HostApplicationBuilder builder = Builder();
         builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
-        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
         builder.Services.Configure<HttpInterfaceOptions>(options =>
         {
             options.SecretPrefixes = ["private/"];

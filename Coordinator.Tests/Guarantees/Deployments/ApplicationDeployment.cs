@@ -38,7 +38,7 @@ internal sealed class ApplicationDeployment(DeploymentKind kind) : Deployment
 
     public override async Task<CoordinatorClient> ConnectAsync(Action<CoordinatorClientOptions>? configure = null)
     {
-        _instances.Add(GuaranteesPrograms.CreateInstance(_connectionString, _home.Folder, $"{kind}", configure));
+        _instances.Add(GuaranteesPrograms.CreateBuilder(_connectionString, _home.Folder, $"{kind}", configure).Build());
         await _instances[^1].StartAsync();
         CoordinatorClient client = _instances[^1].Services.GetRequiredService<CoordinatorClient>();
         await UntilServedAsync(client);
