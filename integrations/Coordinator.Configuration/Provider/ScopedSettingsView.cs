@@ -30,7 +30,9 @@ internal sealed class ScopedSettingsView(Func<MergedSettings> latest)
     {
         (MergedSettings settings, SettingReadTracker? reads) = Select();
         bool exists = settings.TryGetValue(path, out value);
-        if (reads is not null)
+        if (reads?.Hides(path) == true)
+            (exists, value) = (false, null);
+        else if (reads is not null)
             reads.AddValue(path);
         else if (!_read.ContainsKey(path) && (exists || _missingCount < MaxMissingPaths) && _read.TryAdd(path, true) && !exists)
             Interlocked.Increment(ref _missingCount);
@@ -40,8 +42,12 @@ internal sealed class ScopedSettingsView(Func<MergedSettings> latest)
     public IEnumerable<string> ChildKeys(IEnumerable<string> earlierKeys, string? parentPath)
     {
         (MergedSettings settings, SettingReadTracker? reads) = Select();
-        reads?.AddSection(parentPath ?? "");
         List<string> keys = [.. settings.ChildNames(parentPath), .. settings.IsWhole(parentPath) ? [] : earlierKeys];
+        if (reads is not null)
+        {
+            reads.AddSection(parentPath ?? "", hasOnlyValue: keys.Count == 0 && settings.GetValueOrDefault(parentPath ?? "") is { Length: > 0 });
+            keys.RemoveAll(key => reads.Hides(parentPath is null ? key : $"{parentPath}:{key}"));
+        }
         keys.Sort(ConfigurationKeyComparer.Instance);
         return keys;
     }

@@ -21,6 +21,9 @@ internal sealed class OptionsSandbox(IServiceProvider application, IReadOnlyList
     private readonly Dictionary<Type, object> _accessors = [];
     private readonly List<IDisposable> _owned = [];
 
+    /// <summary>The options that have been bound, including those that their validators have rejected.</summary>
+    public List<object> Bound { get; } = [];
+
     /// <summary>Returns whether the sandbox needs a registration.</summary>
     public static bool Needs(ServiceDescriptor service) => !service.IsKeyedService && (Is(service.ServiceType, Builders) || Is(service.ServiceType, Accessors));
 
@@ -78,6 +81,8 @@ internal sealed class OptionsSandbox(IServiceProvider application, IReadOnlyList
         {
             all = actual;
         }
+        if (definition == typeof(IPostConfigureOptions<>))
+            all = [.. all, Activator.CreateInstance(typeof(Collector<>).MakeGenericType(type.GenericTypeArguments), Bound)!];
         var typed = Array.CreateInstance(type, all.Length);
         Array.Copy(all, typed, all.Length);
         return _builders[type] = typed;
@@ -101,6 +106,12 @@ internal sealed class OptionsSandbox(IServiceProvider application, IReadOnlyList
         if (created is IDisposable disposable)
             _owned.Add(disposable);
         return created;
+    }
+
+    private sealed class Collector<T>(List<object> bound) : IPostConfigureOptions<T>
+        where T : class
+    {
+        public void PostConfigure(string? name, T options) => bound.Add(options);
     }
 
     private sealed class Accessor<T>(IServiceProvider sandbox) : IOptionsSnapshot<T>, IOptionsMonitor<T>

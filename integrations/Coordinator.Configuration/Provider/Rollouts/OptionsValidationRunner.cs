@@ -1,5 +1,4 @@
 using System.Reflection;
-using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 
@@ -26,27 +25,76 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
         {
             foreach (Type type in _types)
             {
-                // Each type has its own sandbox, so that its reads include the options that its validators inject.
-                using OptionsSandbox sandbox = new(scope.ServiceProvider, _registered, [.. sources.Select(source => source.View)]);
                 var probe = (Probe)Activator.CreateInstance(typeof(Probe<>).MakeGenericType(type))!;
                 SortedSet<string> names = new(hook.NamesOf(type), StringComparer.Ordinal) { Options.DefaultName };
-                Show(next: 0, () => probe.AddNames(sandbox, names, problems));
+                Record(type.Name, Run(sandbox => names.UnionWith(probe.FindNames(sandbox))), (_, _) => false);
                 foreach (string name in names)
-                    Show(next: 0, () => probe.Check(sandbox, name, problems));
+                    Check(name.Length == 0 ? type.Name : $"{type.Name} \"{name}\"", sandbox => probe.Create(sandbox, name), probe.HasValidator(name));
             }
         }
         return problems;
 
-        bool Show(int next, Func<bool> check)
+        void Check(string option, Action<OptionsSandbox> create, bool hasValidator)
         {
-            if (next == sources.Count)
-                return check();
-            SettingReadTracker reads = new();
-            using IDisposable shown = sources[next].View.Show(version(sources[next]), reads);
-            bool hasValidator = Show(next + 1, check);
-            sources[next].Reads.Add(reads, hasValidator);
-            return hasValidator;
+            Binding binding = Run(create);
+            HashSet<string> dropped = new(StringComparer.OrdinalIgnoreCase);
+            foreach ((string path, Exception? error) in binding.Failures.Where(failure => failure.Value is null || failure.Value != binding.Error))
+            {
+                // If the options have fewer items without the setting, the application binds the item in its own code.
+                if (Run(create, hidden: path) is { Error: null or OptionsValidationException } without && without.Values.ItemCount < binding.Values.ItemCount)
+                    continue;
+                string item = ItemOf(path);
+                dropped.Add(item);
+                problems.Add((option, $"The item at {item} would be dropped. {(error is null ? "It must be an object or a list." : MessageOf(error))}"));
+            }
+            // A deleted or empty setting has no value that could reach the options.
+            Record(option, binding, (source, path) => hasValidator && (source.After.GetValueOrDefault(path) is not { Length: > 0 } value
+                || (version(source) == source.After && binding.Values.Contains(path, value)
+                    && !SettingPath.AncestorsOf(path).Append(path).Any(dropped.Contains))));
         }
+
+        void Record(string option, Binding binding, Func<ConfigurationSourcePreview, string, bool> isValidated)
+        {
+            if (binding.Error is { } error)
+                problems.AddRange(((error as OptionsValidationException)?.Failures ?? [MessageOf(error)]).Select(problem => (option, problem)));
+            foreach ((ConfigurationSourcePreview source, SettingReadTracker reads) in sources.Zip(binding.Reads))
+                source.Reads.Add(reads, path => isValidated(source, path));
+        }
+
+        Binding Run(Action<OptionsSandbox> create, string? hidden = null) => Bind(scope.ServiceProvider, sources, version, create, hidden);
+    }
+
+    /// <summary>Binds in a new sandbox, so that the reads include the options that validators inject.</summary>
+    private Binding Bind(IServiceProvider application, IReadOnlyList<ConfigurationSourcePreview> sources,
+        Func<ConfigurationSourcePreview, MergedSettings> version, Action<OptionsSandbox> create, string? hidden)
+    {
+        using OptionsSandbox sandbox = new(application, _registered, [.. sources.Select(source => source.View)]);
+        using BinderFailureObserver binder = new();
+        Binding binding = new([.. sources.Select(_ => new SettingReadTracker(binder, hidden))], sandbox.Bound, binder.Failures);
+        List<IDisposable> shown = [.. sources.Zip(binding.Reads, (source, reads) => source.View.Show(version(source), reads))];
+        try
+        {
+            create(sandbox);
+            return binding;
+        }
+        // Any exception from the application's code is a problem, because it would also be thrown at run time.
+        catch (Exception e)
+        {
+            return binding with { Error = e };
+        }
+        finally
+        {
+            shown.ForEach(view => view.Dispose());
+        }
+    }
+
+    private static string MessageOf(Exception error) => (error is TargetInvocationException { InnerException: { } inner } ? inner : error).Message;
+
+    /// <summary>Returns the innermost list item that contains a path, or the path itself if it is in no list.</summary>
+    private static string ItemOf(string path)
+    {
+        string[] segments = SettingPath.Split(path);
+        return Array.FindLastIndex(segments, BoundOptionsIndex.IsIndex) is >= 0 and var last ? string.Join(':', segments[..(last + 1)]) : path;
     }
 
     /// <summary>
@@ -63,71 +111,33 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
         return isConfigured || definition == typeof(IOptionsChangeTokenSource<>) || definition == typeof(IValidateOptions<>) ? options : null;
     }
 
+    private sealed record Binding(SettingReadTracker[] Reads, List<object> Bound, IReadOnlyDictionary<string, Exception?> Failures, Exception? Error = null)
+    {
+        public BoundOptionsIndex Values => field ??= new BoundOptionsIndex(Bound, Reads.SelectMany(reads => reads.Paths));
+    }
+
     private abstract class Probe
     {
-        /// <summary>Adds the names that the registrations of the options have.</summary>
-        /// <returns>Whether the options have a validator under any name.</returns>
-        public abstract bool AddNames(IServiceProvider sandbox, SortedSet<string> names, List<(string, string)> problems);
+        protected string?[] ValidatedNames { get; set; } = [];
 
-        /// <summary>Creates the options under one name and adds the problems to a list.</summary>
-        /// <returns>Whether the options have a validator under that name.</returns>
-        public abstract bool Check(IServiceProvider sandbox, string name, List<(string, string)> problems);
+        /// <summary>Returns the names that the registrations of the options have, and finds their validators.</summary>
+        public abstract IEnumerable<string> FindNames(IServiceProvider sandbox);
+
+        public abstract void Create(OptionsSandbox sandbox, string name);
+
+        public bool HasValidator(string name) => Array.Exists(ValidatedNames, validated => validated is null || validated == name);
     }
 
     private sealed class Probe<T> : Probe
         where T : class
     {
-        private string?[] _validatedNames = [];
-
-        public override bool AddNames(IServiceProvider sandbox, SortedSet<string> names, List<(string, string)> problems)
+        public override IEnumerable<string> FindNames(IServiceProvider sandbox)
         {
-            Record(typeof(T).Name, problems, () =>
-            {
-                names.UnionWith(RegisteredNames(sandbox));
-                _validatedNames = [.. sandbox.GetServices<IValidateOptions<T>>().Select(NameOf)];
-            });
-            return _validatedNames.Length > 0;
+            ValidatedNames = [.. sandbox.GetServices<IValidateOptions<T>>().Select(NameOf)];
+            return RegisteredNames(sandbox);
         }
 
-        public override bool Check(IServiceProvider sandbox, string name, List<(string, string)> problems)
-        {
-            Record(name.Length == 0 ? typeof(T).Name : $"{typeof(T).Name} \"{name}\"", problems,
-                () => sandbox.GetRequiredService<IOptionsFactory<T>>().Create(name));
-            return Array.Exists(_validatedNames, validated => validated is null || validated == name);
-        }
-
-        private static void Record(string option, List<(string, string)> problems, Action create)
-        {
-            int thread = Environment.CurrentManagedThreadId;
-            AppDomain.CurrentDomain.FirstChanceException += OnException;
-            try
-            {
-                create();
-            }
-            catch (OptionsValidationException e)
-            {
-                problems.AddRange(e.Failures.Select(failure => (option, failure)));
-            }
-            // Any exception from the application's code is a problem, because it would also be thrown at run time.
-            catch (Exception e)
-            {
-                problems.Add((option, (e is TargetInvocationException { InnerException: { } inner } ? inner : e).Message));
-            }
-            finally
-            {
-                AppDomain.CurrentDomain.FirstChanceException -= OnException;
-            }
-
-            // The binder catches the conversion error of a list or dictionary item, and silently drops the item.
-            void OnException(object? sender, FirstChanceExceptionEventArgs thrown)
-            {
-                if (Environment.CurrentManagedThreadId == thread && thrown.Exception is InvalidOperationException error
-                    && error.Message.StartsWith("Failed to convert configuration value", StringComparison.Ordinal))
-                {
-                    problems.Add((option, error.Message));
-                }
-            }
-        }
+        public override void Create(OptionsSandbox sandbox, string name) => sandbox.Bound.Add(sandbox.GetRequiredService<IOptionsFactory<T>>().Create(name));
 
         // The named binders and validators of .NET share no interface, but each has a Name property. Null means all.
         private static string? NameOf(object service) => service.GetType().GetProperty("Name", typeof(string))?.GetValue(service) as string;

@@ -4,7 +4,8 @@ using Coordinator.Client.Rollouts;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>The settings that one validation has read from one source. This class is thread-safe.</summary>
-internal sealed class SettingReadTracker
+/// <param name="hidden">A path that the validation treats as missing, or null.</param>
+internal sealed class SettingReadTracker(BinderFailureObserver? binder = null, string? hidden = null)
 {
     private readonly ConcurrentDictionary<string, SettingUsage> _uses = new(StringComparer.OrdinalIgnoreCase);
 
@@ -13,16 +14,28 @@ internal sealed class SettingReadTracker
 
     public SettingUsage UseOf(string path) => _uses.GetValueOrDefault(path);
 
-    public void AddSection(string path) => _uses.TryAdd(path, SettingUsage.NotRead);
+    /// <summary>Returns whether a path is at or below the hidden path.</summary>
+    public bool Hides(string path) => hidden is not null && path.StartsWith(hidden, StringComparison.OrdinalIgnoreCase)
+        && (path.Length == hidden.Length || path[hidden.Length] == ':');
 
-    public void AddValue(string path) => _uses[path] = SettingUsage.NotValidated;
+    public void AddSection(string path, bool hasOnlyValue)
+    {
+        _uses.TryAdd(path, SettingUsage.NotRead);
+        binder?.SectionRead(path, hasOnlyValue);
+    }
 
-    /// <summary>Adds the reads of one options type.</summary>
-    public void Add(SettingReadTracker options, bool hasValidator)
+    public void AddValue(string path)
+    {
+        _uses[path] = SettingUsage.NotValidated;
+        binder?.ValueRead(path);
+    }
+
+    /// <summary>Adds the reads of one options instance.</summary>
+    public void Add(SettingReadTracker options, Func<string, bool> isValidated)
     {
         foreach ((string path, SettingUsage read) in options._uses)
         {
-            SettingUsage use = hasValidator && read == SettingUsage.NotValidated ? SettingUsage.Validated : read;
+            SettingUsage use = read == SettingUsage.NotValidated && isValidated(path) ? SettingUsage.Validated : read;
             if (use >= UseOf(path))
                 _uses[path] = use;
         }
