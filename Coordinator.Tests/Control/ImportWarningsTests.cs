@@ -36,6 +36,29 @@ public sealed class ImportWarningsTests : IDisposable
         CoordctlResult result = await new CoordctlRunner(server.Address).AskAsync("config", "import", _file, "--prefix", "app/", "--timeout", "60s");
 
         Assert.Contains("unencrypted", result.Error, StringComparison.Ordinal);
+        Assert.Equal([new Setting("A", "text"), new Setting("Db:Url", "new")], await server.Operator.ExportAsync("app/"));
+    }
+
+    [Fact]
+    public void A_later_resource_of_a_Kubernetes_list_overrides_an_earlier_one_and_other_kinds_are_rejected()
+    {
+        Setting read = Assert.Single(SettingsFile.Parse("""{"apiVersion":"v1","kind":"ConfigMapList","items":[{"data":{"A":"1"}},{},{"data":{"A":"2"}}]}"""u8));
+
+        Assert.Equal(new Setting("A", "2"), read);
+        Assert.NotNull(read.Warning);
+        Assert.Throws<FormatException>(() => SettingsFile.Parse("""{"apiVersion":"v1","kind":"List","items":[{"kind":"Pod"}]}"""u8));
+    }
+
+    [Theory]
+    [InlineData("Db__Password=#Xy7", true)]
+    [InlineData("export Db__Password = #Xy7\r\n", true)]
+    [InlineData("Db__Password='#Xy7'", false)]
+    [InlineData("Db__Password= # Set in production.", false)]
+    public void A_value_that_is_read_as_a_comment_causes_a_warning_with_the_quoted_spelling(string text, bool warns)
+    {
+        File.WriteAllText(_file, text);
+
+        Assert.Equal(warns ? true : null, Assert.Single(SettingsFile.Read(_file)).Warning?.EndsWith("Db__Password='#...'.", StringComparison.Ordinal));
     }
 
     [Theory]

@@ -64,7 +64,7 @@ internal static partial class EnvFileFormat
             if (line.StartsWith("set \"", StringComparison.OrdinalIgnoreCase) && line[^1] == '"' && line.Contains('='))
             {
                 string[] pair = line[5..^1].ToString().Split('=', 2);
-                Add(pair[0], pair[1], hasReference: false);
+                Add(pair[0], pair[1], warning: null);
                 at = end + 1;
                 continue;
             }
@@ -80,19 +80,19 @@ internal static partial class EnvFileFormat
             string read = ReadValue(text, equals + 1, AssignerOf(line), out at);
             // Single quotes and escapes show that the text is meant literally.
             ReadOnlySpan<char> written = text.AsSpan()[(equals + 1)..(at - 1)].TrimStart();
-            Add(name, read, written is not ['\'', ..] && Reference().IsMatch(written) && Reference().IsMatch(read));
+            // The warning omits the value, which is often a password.
+            Add(name, read, written is ['#', ..] && (text[equals + 1] == '#' || written is [_, not (' ' or '\t' or '#'), ..])
+                ? $"{name} is empty, because an unquoted # starts a comment. If # is part of the value, write {name}='#...'."
+                : written is not ['\'', ..] && Reference().IsMatch(written) && Reference().IsMatch(read)
+                ? $"{name} refers to a variable, which is not expanded. Expand it first, for example with envsubst, or put the value in single quotes."
+                : null);
         }
         return new EnvFileSettings([.. settings.Values]);
 
-        void Add(string name, string value, bool hasReference)
+        void Add(string name, string value, string? warning)
         {
             string path = name.Trim().Replace(Separator, ":", StringComparison.Ordinal);
-            settings[path] = new Setting(path, value)
-            {
-                Warning = hasReference
-                    ? $"{name} refers to a variable, which is not expanded. Expand it first, for example with envsubst, or put the value in single quotes."
-                    : null,
-            };
+            settings[path] = new Setting(path, value) { Warning = warning };
         }
     }
 

@@ -17,10 +17,7 @@ internal static class ThirdPartyExportReader
         JsonValueKind.Object when IsKeyValueSet(root) => AzureExportReader.Read(root.GetProperty("items")),
         JsonValueKind.Object when Has(root, "header") && root.TryGetProperty("kvs", out JsonElement keys) && keys.ValueKind == JsonValueKind.Array =>
             OfStore(keys, isKeyEncoded: true),
-        JsonValueKind.Object when Has(root, "apiVersion") && TextOf(root, "kind") == "ConfigMap"
-            && root.TryGetProperty("data", out JsonElement data) && data.ValueKind == JsonValueKind.Object =>
-            [.. data.EnumerateObject().Select(pair => OfKubernetes(pair.Name, pair.Value.ToString(), isSecret: false))],
-        JsonValueKind.Object when Has(root, "apiVersion") && TextOf(root, "kind") == "Secret" => OfSecret(root),
+        JsonValueKind.Object when Has(root, "apiVersion") => OfResource(root, TextOf(root, "kind")),
         _ => null,
     };
 
@@ -47,16 +44,39 @@ internal static class ThirdPartyExportReader
             member.Name is "key" or "label" or "content_type" or "tags" or "description" or "etag" or "locked" or "last_modified"
             || (member.Name == "value" && member.Value.ValueKind is JsonValueKind.String or JsonValueKind.Null)));
 
-    /// <summary>Reads a Secret. As in Kubernetes, the text in "stringData" overrides the Base64 in "data".</summary>
-    private static Setting[] OfSecret(JsonElement secret)
+    /// <summary>Reads a Kubernetes resource, or returns null if its kind holds no settings.</summary>
+    private static Setting[]? OfResource(JsonElement resource, string? kind) => kind switch
     {
-        return [.. Members("stringData").Select(pair => (pair.Name, Value: pair.Value.ToString()))
-            .UnionBy(Members("data").Select(pair => (pair.Name, Value: Decode(pair.Value.ToString(), pair.Name))), pair => pair.Name)
-            .Select(pair => OfKubernetes(pair.Name, pair.Value, isSecret: true))];
+        "ConfigMap" => [.. Members(resource, "data").Select(pair => OfKubernetes(pair.Name, pair.Value.ToString(), isSecret: false))],
+        "Secret" => OfSecret(resource),
+        "List" or "ConfigMapList" or "SecretList" when resource.TryGetProperty("items", out JsonElement items) && items.ValueKind == JsonValueKind.Array =>
+            OfList(items, kind[..^"List".Length]),
+        _ => null,
+    };
 
-        JsonProperty[] Members(string name) =>
-            secret.TryGetProperty(name, out JsonElement data) && data.ValueKind == JsonValueKind.Object ? [.. data.EnumerateObject()] : [];
-    }
+    /// <summary>Reads several resources. As with "envFrom", a later resource overrides an earlier one.</summary>
+    /// <param name="itemKind">The kind of the items that name none, as in a response of the API server.</param>
+    private static Setting[] OfList(JsonElement items, string itemKind) =>
+    [
+        .. items.EnumerateArray()
+            .SelectMany((item, index) => (item.ValueKind == JsonValueKind.Object ? OfResource(item, TextOf(item, "kind") ?? itemKind) : null)
+                ?? throw new FormatException($"Item {index + 1} of the Kubernetes list is not a ConfigMap or Secret. Export only these kinds."))
+            .GroupBy(setting => setting.Path, StringComparer.OrdinalIgnoreCase)
+            .Select(same => same.DistinctBy(setting => setting.Value).Count() == 1
+                ? same.Last()
+                : same.Last() with { Warning = $"{same.Key} has different values in the Kubernetes list. The last value is used." }),
+    ];
+
+    /// <summary>Reads a Secret. As in Kubernetes, the text in "stringData" overrides the Base64 in "data".</summary>
+    private static Setting[] OfSecret(JsonElement secret) =>
+    [
+        .. Members(secret, "stringData").Select(pair => (pair.Name, Value: pair.Value.ToString()))
+            .UnionBy(Members(secret, "data").Select(pair => (pair.Name, Value: Decode(pair.Value.ToString(), pair.Name))), pair => pair.Name)
+            .Select(pair => OfKubernetes(pair.Name, pair.Value, isSecret: true)),
+    ];
+
+    private static JsonProperty[] Members(JsonElement resource, string name) =>
+        resource.TryGetProperty(name, out JsonElement data) && data.ValueKind == JsonValueKind.Object ? [.. data.EnumerateObject()] : [];
 
     private static Setting OfKubernetes(string name, string value, bool isSecret) => new(SettingPath.Of(name), value)
     {
