@@ -61,7 +61,7 @@ internal sealed record AccessPolicyJson(
         where T : struct, Enum
     {
         List<T> read = [];
-        foreach (string text in fields.Texts(name))
+        foreach (string text in fields.Texts(name, Array.ConvertAll(known, NameOf)))
         {
             int at = Array.FindIndex(known, one => NameOf(one).Equals(text, StringComparison.OrdinalIgnoreCase));
             if (at >= 0)

@@ -95,6 +95,8 @@ internal static class JsonBodyParser
             new RequestField(RequestFieldKind.List, "", [.. value.EnumerateArray().Select(FieldsOf)], value.GetArrayLength() == 0 ? [] : null),
         JsonValueKind.Array when value.EnumerateArray().All(item => item.ValueKind == JsonValueKind.String) =>
             new RequestField(RequestFieldKind.Texts, "", Texts: [.. value.EnumerateArray().Select(item => item.GetString()!)]),
+        JsonValueKind.Array when value.EnumerateArray().All(item => item.ValueKind == JsonValueKind.Number) =>
+            new RequestField(RequestFieldKind.Numbers, "", Texts: [.. value.EnumerateArray().Select(item => item.GetRawText())]),
         _ => new RequestField(RequestFieldKind.Other, ""),
     };
 }

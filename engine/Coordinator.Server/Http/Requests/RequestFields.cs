@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Server.Http;
 
-internal enum RequestFieldKind { Text, Number, Flag, List, Texts, Other }
+internal enum RequestFieldKind { Text, Number, Flag, List, Texts, Numbers, Other }
 
 /// <summary>The value of one request field.</summary>
 /// <param name="Text">
@@ -13,7 +13,7 @@ internal enum RequestFieldKind { Text, Number, Flag, List, Texts, Other }
 /// </param>
 /// <param name="Items">The elements, if the value is a list of objects.</param>
 /// <param name="Texts">
-/// The elements, if the value is a list of strings. An empty list is valid as either kind of list.
+/// The elements, if the value is a list of strings or numbers. An empty list is valid as any kind of list.
 /// </param>
 internal readonly record struct RequestField(
     RequestFieldKind Kind, string Text, IReadOnlyList<RequestFields>? Items = null, IReadOnlyList<string>? Texts = null);
@@ -188,12 +188,15 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
 
     /// <summary>Reads a list of strings.</summary>
     /// <returns>The list, which is empty if the field is missing.</returns>
-    public IReadOnlyList<string> Texts(string name)
+    public IReadOnlyList<string> Texts(string name, string[]? choices = null)
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return [];
-        if (field.Texts is { } texts)
+        if (field is { Kind: not RequestFieldKind.Numbers, Texts: { } texts })
             return texts;
+        // In a list, NSwag's System.Text.Json client sends the position of an enumeration value.
+        if (field.Texts is { } positions && choices is not null)
+            return [.. positions.Select(text => int.TryParse(text, CultureInfo.InvariantCulture, out int at) ? choices.ElementAtOrDefault(at) ?? text : text)];
         Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of strings.");
         return [];
     }
@@ -207,20 +210,25 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         if (Text("kind") is not { } name)
             return null;
-        HoldingKind? kind = LockStateJson.KindOf(name);
+        HoldingKind? kind = LockStateJson.KindOf(name.ToLowerInvariant());
         if (kind is null)
             Reject(ErrorCode.InvalidRequest, "\"kind\" must be one of: lock, semaphore, election, lease.");
         return kind;
     }
 
-    /// <summary>Reads a field that must have one of the given values.</summary>
+    /// <summary>Reads a field that must have one of the given values, in any letter case.</summary>
     /// <returns>The value, or the first choice if the field is missing.</returns>
     public string Choice(string name, params ReadOnlySpan<string> choices)
     {
         if (!Take(name, required: false, ErrorCode.InvalidRequest, out RequestField field))
             return choices[0];
-        if (field.Kind is RequestFieldKind.Text or RequestFieldKind.Flag && choices.Contains(field.Text))
-            return field.Text;
+        // NSwag's System.Text.Json client sends the names of its enumeration members, such as "Shared" or "Ne".
+        string text = field.Text.ToLowerInvariant() switch { "eq" => "=", "ne" => "!=", "lt" => "<", "gt" => ">", var other => other };
+        foreach (string choice in choices)
+        {
+            if (choice.Equals(text, StringComparison.OrdinalIgnoreCase))
+                return choice;
+        }
         Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be one of: {string.Join(", ", choices!)}.");
         return choices[0];
     }
