@@ -109,15 +109,20 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
         Assert.Equal(HttpStatusCode.OK, (await RequestAsync(app, "/header/v1/config/a", "vera", method: HttpMethod.Put)).Status);
     }
 
-    [Fact]
-    public async Task An_open_WebSocket_is_closed_after_its_sign_in_is_revoked()
+    [Theory]
+    [InlineData("vera")]
+    [InlineData("permission of vera")]
+    public async Task An_open_WebSocket_is_closed_after_its_sign_in_or_permission_is_revoked(string revocation)
     {
-        await using WebApplication app = await StartAsync(app => app.MapCoordinator().RequireAuthorization("user"));
+        await using WebApplication app = await StartAsync(
+            app => app.MapCoordinator().RequireAuthorization("permitted"),
+            options => options.AddPolicy("permitted", policy => policy.RequireAuthenticatedUser()
+                .RequireAssertion(context => !_revoked.ContainsKey($"permission of {context.User.Identity?.Name}"))));
         await using CoordinatorClient revoked = ClientOf(app, "vera"), kept = ClientOf(app, "olaf");
         await using LockHandle keptLock = await kept.Locks.AcquireAsync("orders/1");
         await using LockHandle lostLock = await revoked.Locks.AcquireAsync("orders/2");
 
-        _revoked["vera"] = true;
+        _revoked[revocation] = true;
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.Delay(TimeSpan.FromMinutes(1), lostLock.LostToken));
         Assert.False(keptLock.LostToken.IsCancellationRequested);

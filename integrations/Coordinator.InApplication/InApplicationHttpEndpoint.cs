@@ -61,16 +61,10 @@ internal sealed class InApplicationHttpEndpoint(ILocalSilo silo, IEndpointRouteB
 
     private async Task<Caller> CallerOfAsync(HttpContext context)
     {
-        string[] satisfied = [];
-        bool isReadOnly = false;
-        if (policies is var (read, write))
-        {
-            isReadOnly = !await context.SatisfiesAsync(write);
-            satisfied = isReadOnly ? [read] : [read, write];
-        }
+        bool isReadOnly = policies is var (_, write) && !await context.SatisfiesAsync(await context.GetPolicyAsync(write));
         // An anonymous endpoint does not depend on a sign-in.
         SignInRevalidator? signIn = context.GetEndpoint()!.Metadata.GetMetadata<IAllowAnonymous>() is null
-            ? SignInRevalidator.For(context, satisfied, log) : null;
+            ? SignInRevalidator.For(context, isReadOnly ? null : policies?.Write, log) : null;
         return new Caller(Caller.Of(context).Identity, signIn is null ? null : signIn.IsStillValidAsync) { IsReadOnly = isReadOnly };
     }
 

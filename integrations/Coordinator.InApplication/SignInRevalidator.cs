@@ -9,12 +9,12 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Repeats the application's authentication for a request that stays open, such as a WebSocket or an event stream. The
-/// request then ends when its token or cookie expires, or when the application revokes the sign-in.
+/// Repeats the application's authentication and authorization for a request that stays open, such as a WebSocket. The
+/// request then ends when its token or cookie expires, or when the application revokes the sign-in or the permission.
 /// </summary>
 /// <param name="schemes">The authentication schemes that authenticated the request.</param>
-/// <param name="policies">The authorization policies that the user must continue to satisfy.</param>
-internal sealed class SignInRevalidator(HttpContext request, string[] schemes, DateTimeOffset? expires, string[] policies, ILogger log)
+/// <param name="writePolicy">A policy that the user must continue to satisfy in addition to the endpoint's.</param>
+internal sealed class SignInRevalidator(HttpContext request, string[] schemes, DateTimeOffset? expires, string? writePolicy, ILogger log)
 {
     private readonly TimeProvider _time = ClientApiServiceResolver.TimeOf(request);
     private readonly long _begunAt = ClientApiServiceResolver.TimeOf(request).GetTimestamp();
@@ -25,10 +25,10 @@ internal sealed class SignInRevalidator(HttpContext request, string[] schemes, D
     /// <summary>
     /// Creates the check for a request, or returns null if no authentication handler has signed it in.
     /// </summary>
-    public static SignInRevalidator? For(HttpContext request, string[] policies, ILogger log) =>
+    public static SignInRevalidator? For(HttpContext request, string? writePolicy, ILogger log) =>
         request.Features.Get<IAuthenticateResultFeature>()?.AuthenticateResult is { Succeeded: true, Ticket: var ticket }
             // ASP.NET Core joins the names when a policy uses several schemes.
-            ? new SignInRevalidator(request, ticket.AuthenticationScheme.Split(';'), ticket.Properties.ExpiresUtc, policies, log)
+            ? new SignInRevalidator(request, ticket.AuthenticationScheme.Split(';'), ticket.Properties.ExpiresUtc, writePolicy, log)
             : null;
 
     /// <summary>Returns whether the sign-in is still valid. A result is reused for half a check interval.</summary>
@@ -89,12 +89,8 @@ internal sealed class SignInRevalidator(HttpContext request, string[] schemes, D
         if (identities.Count == 0)
             return null;
         copy.User = new ClaimsPrincipal(identities);
-        foreach (string policy in policies)
-        {
-            if (!await copy.SatisfiesAsync(policy))
-                return false;
-        }
-        return true;
+        return (await copy.GetEndpointPolicyAsync() is not { } policy || await copy.SatisfiesAsync(policy))
+            && (writePolicy is null || await copy.SatisfiesAsync(await copy.GetPolicyAsync(writePolicy)));
     }
 
     private DefaultHttpContext Copy()
@@ -104,6 +100,11 @@ internal sealed class SignInRevalidator(HttpContext request, string[] schemes, D
         (copy.Connection.RemoteIpAddress, copy.Connection.ClientCertificate) = (request.Connection.RemoteIpAddress, request.Connection.ClientCertificate);
         HttpRequest from = request.Request, to = copy.Request;
         (to.Method, to.Scheme, to.PathBase, to.Path, to.QueryString) = (from.Method, from.Scheme, from.PathBase, from.Path, from.QueryString);
+        // Authorization handlers can depend on the port, the route, or a tenant that middleware has resolved.
+        (copy.Connection.LocalIpAddress, copy.Connection.LocalPort) = (request.Connection.LocalIpAddress, request.Connection.LocalPort);
+        to.RouteValues = new(from.RouteValues);
+        foreach (var item in request.Items)
+            copy.Items[item.Key] = item.Value;
         foreach (var header in from.Headers)
             to.Headers.Add(header);
         return copy;
