@@ -18,7 +18,7 @@ RUN mkdir -p /etc/postgresql-common \
     && apt-get update \
     && apt-get install -y --no-install-recommends postgresql-16 libnss-wrapper \
     && rm -rf /var/lib/apt/lists/* \
-    && install -d -o 1654 -g 0 -m 775 /data
+    && install -d -o 1654 -g 0 -m 775 /data /certificates
 WORKDIR /program
 COPY --from=build /program .
 # An entry point that runs as root to take ownership of a volume. See the comment in the script.

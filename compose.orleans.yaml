@@ -43,27 +43,29 @@ x-postgres: &postgres
     retries: 30
 
 services:
-  # Creates a certificate authority once, and a server certificate at each start.
+  # Creates a certificate authority once, and a server certificate at each start. The servers mount only the copies in
+  # the volume "tls", because the authority's key can sign a certificate for any name.
   certificates:
     build: .
-    # /data is the only directory that the image's user owns.
-    command: [certificates, /data, silo1, silo2, silo3]
-    volumes: ["certificates:/data"]
+    entrypoint: [sh, -ec]
+    command:
+      - dotnet Coordinator.Silo.dll certificates /data silo1 silo2 silo3; cp -p /data/ca.pem /data/silo.pem /certificates
+    volumes: ["certificates:/data", "tls:/certificates"]
     healthcheck: {disable: true}
   silo1:
     <<: *silo
     ports: ["127.0.0.1:7401:7400"]
-    volumes: ["silo1:/data", "certificates:/certificates:ro"]
+    volumes: ["silo1:/data", "tls:/certificates:ro"]
     environment: {<<: *options, Coordinator__Orleans__SiloName: silo1, Coordinator__Orleans__Url: "https://localhost:7401"}
   silo2:
     <<: *silo
     ports: ["127.0.0.1:7402:7400"]
-    volumes: ["silo2:/data", "certificates:/certificates:ro"]
+    volumes: ["silo2:/data", "tls:/certificates:ro"]
     environment: {<<: *options, Coordinator__Orleans__SiloName: silo2, Coordinator__Orleans__Url: "https://localhost:7402"}
   silo3:
     <<: *silo
     ports: ["127.0.0.1:7403:7400"]
-    volumes: ["silo3:/data", "certificates:/certificates:ro"]
+    volumes: ["silo3:/data", "tls:/certificates:ro"]
     environment: {<<: *options, Coordinator__Orleans__SiloName: silo3, Coordinator__Orleans__Url: "https://localhost:7403"}
   postgres1:
     <<: *postgres
@@ -75,4 +77,4 @@ services:
     <<: *postgres
     volumes: ["postgres3:/var/lib/postgresql/data"]
 
-volumes: {certificates: {}, silo1: {}, silo2: {}, silo3: {}, postgres1: {}, postgres2: {}, postgres3: {}}
+volumes: {certificates: {}, tls: {}, silo1: {}, silo2: {}, silo3: {}, postgres1: {}, postgres2: {}, postgres3: {}}

@@ -2,7 +2,7 @@
 # server. Prefer compose.orleans.yaml unless the databases must be isolated. It secures the servers and moves the peers
 # of a failed server.
 #
-#   echo "COORDINATOR_SECRET=$(head -c 32 /dev/urandom | base64)" > .env     # once: also the database password
+#   echo "COORDINATOR_SECRET=$(head -c 32 /dev/urandom | base64)" >> .env     # once, unless already set: the database password
 #   docker compose up --build
 #
 # Clients inside this network use http://silo1:7400 and so on. Url is the address that the servers give to clients
