@@ -100,3 +100,15 @@ tests:
       - alertname: CoordinatorJobsUnregistered
         eval_time: 21m
         exp_alerts: []
+  - interval: 15s
+    input_series:
+      - { series: 'coordinator_group_instances_invalid{instance="a",coordinator_group="0"}', values: '0x4 2x16 0x20' }
+    alert_rule_test:
+      - alertname: CoordinatorInvalidOptions
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: warning, coordinator_group: "0" }
+            exp_annotations: { summary: "Application instances in group 0 with invalid options: 2" }
+      - alertname: CoordinatorInvalidOptions
+        eval_time: 7m
+        exp_alerts: []

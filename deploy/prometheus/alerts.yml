@@ -145,3 +145,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Scheduled jobs in group {{ $labels.coordinator_group }} that no instance registers: {{ $value }}"
+
+      - alert: CoordinatorInvalidOptions
+        expr: max by (coordinator_group) (last_over_time(coordinator_group_instances_invalid[1m])) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Application instances in group {{ $labels.coordinator_group }} with invalid options: {{ $value }}"

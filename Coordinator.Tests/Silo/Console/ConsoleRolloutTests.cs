@@ -39,6 +39,8 @@ public sealed class ConsoleRolloutTests(ChromiumFixture chromium, InProcessGroup
 
         await page.GotoAsync($"{group.Address}/#/releases");
         await Expect(page.GetByText("invalid options: ShopOptions")).ToBeVisibleAsync();
+        await page.GotoAsync($"{group.Address}/#/");
+        await Expect(page.Locator(".verdict")).ToContainTextAsync("ShopOptions cannot be created on 1 instance");
         await page.CloseAsync();
     }
 

@@ -138,6 +138,8 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// </summary>
     public int? LateJobs() => Gateway.Leader() is { } leader ? _lateJobs.Read(leader) : null;
 
+    public int? InvalidInstances() => Gateway.Leader() is null ? null : _administrator.CountInvalidInstances();
+
     public int? UnregisteredJobs() => Gateway.Leader() is { } leader ? _unregisteredJobs.Read(leader) : null;
 
     /// <summary>

@@ -61,6 +61,12 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
         }
     }
 
+    public int CountInvalidInstances()
+    {
+        lock (_instances)
+            return _instances.CountInvalid(Term(), NowMs());
+    }
+
     /// <summary>Waits for the change in progress and prevents new changes.</summary>
     public async ValueTask DisposeAsync()
     {

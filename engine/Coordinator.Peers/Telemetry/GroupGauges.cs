@@ -48,6 +48,8 @@ internal sealed class GroupGauges : IDisposable
             "The number of scheduled jobs that have not succeeded in time. Updated once a minute.", group => group.LateJobs());
         OfLeaders("coordinator.group.jobs.unregistered", "{job}",
             "The number of scheduled jobs that no instance registers. Updated once a minute.", group => group.UnregisteredJobs());
+        OfLeaders("coordinator.group.instances.invalid", "{instance}",
+            "The number of application instances whose current settings fail options validation.", group => group.InvalidInstances());
         OfGroups("coordinator.group.keys", "{key}", "The number of configuration keys.", (_, leader) => leader.Keys);
         OfGroups("coordinator.group.configuration.size", "By", "The approximate size of the configuration in a snapshot, excluding its history.",
             (_, leader) => leader.ConfigurationBytes);

@@ -102,6 +102,12 @@ public sealed class InstanceTable
         return response;
     }
 
+    /// <summary>Counts the running instances that fail to create options. Each source of an instance reports.</summary>
+    internal int CountInvalid(long term, long nowMs) => term != _term ? 0 : _instances.Values
+        .Where(instance => instance.Report.InvalidOptions.Count > 0 && nowMs < instance.DueMs)
+        .CountBy(instance => (instance.Report.Name, instance.Report.Prefix))
+        .GroupBy(source => source.Key.Name).Sum(sources => sources.Max(source => source.Value));
+
     private static IEnumerable<InstanceSummary> Summarize(IEnumerable<ReportInstance> reports, FindInstances find) => reports
         .GroupBy(report => SummaryOf(report, find.Check))
         // The limit must not cut off a rejection or a missing response, however many other reports there are.

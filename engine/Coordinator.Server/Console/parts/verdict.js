@@ -20,12 +20,13 @@ export const unknownVerdict = () =>
   );
 
 /** @param hasWarnings whether the page shows warnings below the status line */
-export function verdict({ groups }, summary, partitions, hasWarnings) {
+export function verdict({ groups }, summary, partitions, invalid, hasWarnings) {
   const tones = groups.map(toneOf);
   const cluster = tones.includes('bad') ? 'bad' : tones.includes('warn') ? 'warn' : 'good';
   const { failedJobs = 0, overdueJobs = 0, unregisteredJobs = 0 } = summary.value ?? {};
   const [unowned, failing, stopped] = [unownedOf, failingOf, stoppedOf].map(count => count(partitions));
   const problems = [
+    invalid.length > 0 && 'An application has invalid settings.',
     failedJobs > 0 && `${plural(failedJobs, 'job has', 'jobs have')} failed.`,
     overdueJobs > 0 && `${plural(overdueJobs, 'job is', 'jobs are')} overdue.`,
     unowned > 0 && `${plural(unowned, 'partition has', 'partitions have')} no owner.`,
@@ -45,7 +46,7 @@ export function verdict({ groups }, summary, partitions, hasWarnings) {
           : unknown.length > 0
             ? ['unknown', `The cluster is available. The state of ${unknown.join(' and ')} is not known yet.`]
             : ['good', 'Healthy.'];
-  const details = [...jobDetails(summary.value), ...partitionDetails(partitions.value)];
+  const details = [...invalidDetails(invalid), ...jobDetails(summary.value), ...partitionDetails(partitions.value)];
   const failure = cluster !== 'bad' && [summary, partitions].find(part => isUnknown(part) && part.error)?.error;
   return h(
     'section',
@@ -83,6 +84,13 @@ function describeGroups(groups, tones) {
 }
 
 const detail = (href, name, text) => h('li', null, h('a', { class: 'name', href, title: name }, shorten(name, NAME_MAX)), ' ', text);
+
+const invalidDetails = invalid =>
+  invalid
+    .slice(0, SHOWN)
+    .map(({ prefix, count, invalidOptions }) =>
+      detail(link('releases'), invalidOptions.join(', '), `cannot be created on ${plural(count, 'instance')} with the prefix "${prefix}".`),
+    );
 
 function jobDetails(summary) {
   if (!summary) return [];

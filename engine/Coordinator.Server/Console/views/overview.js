@@ -1,10 +1,11 @@
 // Shows the state of the application first: a status line, tiles, charts and waits. Peers and servers follow.
 
-import { read } from '../lib/api.js';
+import { call, read } from '../lib/api.js';
 import { inBackground } from '../lib/background.js';
 import { h } from '../lib/dom.js';
 import { duration, number, plural } from '../lib/format.js';
 import { loadServices } from '../lib/partitions.js';
+import { placesFor } from '../lib/rights.js';
 import { go, link } from '../lib/router.js';
 import { programOf, readStatus, warningsOf } from '../lib/silos.js';
 import { causesOf, loadWaits, troublesOf } from '../lib/waits.js';
@@ -24,6 +25,7 @@ export function overviewView({ redraw }) {
   // A serializable summary needs no quorum and does not wake idle groups.
   const loadSummary = inBackground(signal => read('v1/summary', { consistency: 'serializable' }, signal));
   const loadPartitions = inBackground(loadServices);
+  const loadInvalid = inBackground(loadInvalidInstances);
   const activity = createActivity(redraw);
   return {
     title: 'Overview',
@@ -31,20 +33,21 @@ export function overviewView({ redraw }) {
     async load(signal) {
       const status = await readStatus(signal);
       const inUse = groupsInUse(status.groups);
-      const [summary, partitions, waits] = await Promise.all([
+      const [summary, invalid, partitions, waits] = await Promise.all([
         loadSummary(signal),
+        loadInvalid(signal),
         // A stopped application leaves its services in a group without sessions.
         inUse ? loadPartitions(signal, inUse, '', idleGroups(status.groups, inUse)) : { isSkipped: true },
         // A caller without permission to view waits can still see the cluster's health.
         inUse && loadWaits(signal, inUse, { partitions: 'false' }).catch(() => null),
       ]);
-      return { status, summary, partitions, waits, isLarge: !inUse };
+      return { status, summary, invalid, partitions, waits, isLarge: !inUse };
     },
-    draw({ status, summary, partitions, waits, isLarge }, { isPast }) {
+    draw({ status, summary, invalid, partitions, waits, isLarge }, { isPast }) {
       const { groups, durability, upgrade } = status;
       const warnings = warningNotes(status, waits);
       return [
-        isPast ? unknownVerdict() : verdict(status, summary, partitions, warnings.length > 0 || areProgramsMixed(status)),
+        isPast ? unknownVerdict() : verdict(status, summary, partitions, invalid.value ?? [], warnings.length > 0 || areProgramsMixed(status)),
         h('div', { class: 'notes' }, warnings, notices(status), upgrade?.possible > upgrade?.level && upgradeOffer(upgrade)),
         tiles(summary, partitions),
         summary.value && activity(summary.value),
@@ -56,6 +59,13 @@ export function overviewView({ redraw }) {
       ];
     },
   };
+}
+
+/** Returns the sets of instances that cannot create options from the settings that the caller can read. */
+async function loadInvalidInstances(signal) {
+  const places = await placesFor(['read'], 'config', '');
+  const pages = await Promise.all(places.map(async ({ prefix }) => (await call('GET', 'v1/instances', { query: { prefix }, signal })).json()));
+  return pages.flatMap(page => page.instances).filter(same => same.invalidOptions);
 }
 
 function warningNotes(status, waits) {
