@@ -49,6 +49,9 @@ public sealed record ConfigEntry
     /// <summary>Gets the log position of the response that contained this entry.</summary>
     public LogPosition Position { get; init; }
 
+    /// <summary>Whether the server marked the value as secret. Earlier server versions mark nothing.</summary>
+    internal bool IsSecret { get; init; }
+
     /// <summary>Decodes the value as UTF-8 text.</summary>
     /// <returns>The text, with invalid bytes replaced by U+FFFD.</returns>
     public string GetString() => Encoding.UTF8.GetString(Value.Span);

@@ -4,6 +4,7 @@ using System.Text;
 using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.Tests.Integrations.Jobs;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
@@ -48,6 +49,26 @@ public sealed class BackgroundWorkExecutionTests : JobTest
             begun.Value = held.FencingToken;
             return new MemoryStream();
         });
+    }
+
+    [Fact]
+    public async Task A_secret_in_an_exception_reaches_neither_the_job_history_nor_the_trace()
+    {
+        using ActivityListener listener = Listen();
+        Activity? span = null;
+        await StartWithAsync("one", services => services
+            .AddSingleton<IConfiguration>(new ConfigurationBuilder().AddInMemoryCollection([new("Db", "Host=db;Password=hunter2")]).Build())
+            .AddScoped<Func<CancellationToken, Task>>(_ => _ =>
+            {
+                span = Activity.Current;
+                throw new IOException("Wrong hunter2.", new FormatException("Bad hunter2."));
+            })
+            .AddScheduledJob<Scheduled>("traced/secret", job => job.Schedule = "5s"));
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(7));
+
+        JobDescription? failed = await Cluster.CreateClient().Jobs.GetAsync("traced/secret");
+        Assert.StartsWith("IOException: Wrong ***. ---> FormatException: Bad ***.", failed!.Runs[0].Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("hunter2", span!.StatusDescription + string.Concat(Assert.Single(span.Events).Tags), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -93,6 +93,18 @@ public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixtu
     }
 
     [Fact]
+    public async Task A_rejection_contains_no_unchanged_or_replaced_secret()
+    {
+        await Stored.PutAsync("known/Mail/Password", "hunter1");
+        using IHost host = await BuildAsync("known", services => services.AddOptions<MailOptions>().BindConfiguration("Mail").PostConfigure(mail =>
+            _ = mail.Port == 25 ? 0 : throw new InvalidOperationException($"Neither hunter1 nor {mail.Password} works.")));
+        await Stored.PutAsync("known/Mail/Password", "hunter2");
+        await UntilAsync(() => Task.FromResult(host.Services.GetRequiredService<IConfiguration>()["Mail:Password"] == "hunter2"));
+
+        Assert.Equal("MailOptions: Neither *** nor *** works.", await RejectionAsync("known", new("Mail:Port", "26")));
+    }
+
+    [Fact]
     public async Task The_result_lists_the_instances_that_cannot_validate_their_options()
     {
         using IHost modern = await BuildAsync("mixed", _ => { });

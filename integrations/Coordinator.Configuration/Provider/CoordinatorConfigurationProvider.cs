@@ -84,6 +84,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// <summary>The revision up to which all changes have been applied.</summary>
     public long Revision => Interlocked.Read(ref _revision);
 
+    public IEnumerable<string> Secrets => ((MergedSettings)Data).Secrets.Value.Concat(_table.FormerSecrets);
+
     /// <summary>
     /// Waits for the initial settings. Later calls do nothing, because the settings are kept up to date.
     /// </summary>

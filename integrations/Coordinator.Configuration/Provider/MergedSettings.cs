@@ -15,6 +15,9 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
     // The sections and settings at the top level.
     private readonly HashSet<string> _roots = new(StringComparer.OrdinalIgnoreCase);
 
+    /// <summary>The secret values of the keys. Finding them is slow, and only a failure needs them.</summary>
+    public Lazy<string[]> Secrets { get; init; } = new([]);
+
     public void Take(ParsedConfigEntry setting)
     {
         foreach (string path in setting.Replaced)

@@ -1,6 +1,8 @@
+using System.Collections.Concurrent;
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -20,6 +22,9 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
     /// </summary>
     private const int MaxSwitchBytes = 16;
 
+    private const int MaxFormerSecrets = 1_000;
+
+    private readonly ConcurrentQueue<string> _formerSecrets = new();
     private readonly Dictionary<string, ConfigEntry> _entries = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Used> _used = new(StringComparer.Ordinal);
 
@@ -35,6 +40,9 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
 
     /// <summary>The modify revision of each stored key, even if its value is invalid.</summary>
     public IReadOnlyList<(string Key, long Revision)> Revisions => [.. _entries.Values.Select(entry => (entry.Key, entry.ModifyRevision))];
+
+    /// <summary>Replaced secrets, which the application can still hold in its options. Any thread can read.</summary>
+    public IEnumerable<string> FormerSecrets => _formerSecrets;
 
     /// <summary>Whether any entry has changed since the last merge.</summary>
     public bool IsChanged { get; private set; }
@@ -63,6 +71,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
         // the previous value was a JSON document, treat the new value as a mistake and keep the previous value.
         if (setting is not null && (problem is null || former?.Setting.IsDocument != true))
         {
+            Retire(former);
             _used[entry.Key] = new Used(entry, setting, IsDoubtful: problem is not null);
             if (problem is not null)
                 ConfigurationProviderLogMessages.TakenAsText(log, entry.Key, problem);
@@ -107,7 +116,8 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
     {
         IsChanged |= !PartitionedServiceKeyNames.IsRecord(key);
         _entries.Remove(key);
-        _used.Remove(key);
+        _used.Remove(key, out Used? former);
+        Retire(former);
     }
 
     /// <summary>
@@ -148,7 +158,8 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
     /// </summary>
     public MergedSettings Merge()
     {
-        MergedSettings merged = new();
+        Used[] all = [.. _used.Values];
+        MergedSettings merged = new() { Secrets = new(() => [.. all.SelectMany(SecretsOf)]) };
         foreach (ConfigEntry entry in InEffect(Entries, prefix))
         {
             if (_used.TryGetValue(entry.Key, out Used? used))
@@ -174,7 +185,8 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
                 changed.Remove(change.Key);
                 continue;
             }
-            ConfigEntry entry = new() { Key = change.Key, Value = after.ToBytes(), ContentType = after.Type, ModifyRevision = long.MaxValue };
+            // A rollout does not say which of its values are secret.
+            ConfigEntry entry = new() { Key = change.Key, Value = after.ToBytes(), ContentType = after.Type, ModifyRevision = long.MaxValue, IsSecret = true };
             changed.Put(entry);
             if (!changed._used.TryGetValue(change.Key, out Used? used) || used.Entry != entry)
             {
@@ -185,11 +197,25 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
         return changed.Merge();
     }
 
+    private static IEnumerable<string> SecretsOf(Used used) => used.Setting.Settings
+        .Where(setting => used.Entry.IsSecret || SecretSettingDetector.Holds(used.Entry.Key, null) || SecretSettingDetector.Holds(setting.Key, setting.Value))
+        .SelectMany(setting => SecretRedactor.WithCredentials(setting.Value ?? ""));
+
+    private void Retire(Used? former)
+    {
+        foreach (string secret in former is null ? [] : SecretsOf(former).Where(secret => !_formerSecrets.Contains(secret)))
+        {
+            _formerSecrets.Enqueue(secret);
+            if (_formerSecrets.Count > MaxFormerSecrets)
+                _formerSecrets.TryDequeue(out _);
+        }
+    }
+
     private bool IsBroken(ConfigEntry entry) => !_used.TryGetValue(entry.Key, out Used? used) || used.IsDoubtful;
 
     // Compare the values too, because a restored cluster may have assigned the same revision to a different value.
     private static bool IsSame(ConfigEntry known, ConfigEntry entry) =>
-        known.ModifyRevision == entry.ModifyRevision && known.ContentType == entry.ContentType
+        known.ModifyRevision == entry.ModifyRevision && known.ContentType == entry.ContentType && known.IsSecret == entry.IsSecret
         && known.Value.Span.SequenceEqual(entry.Value.Span);
 
     /// <summary>The setting in use for a key.</summary>

@@ -29,6 +29,7 @@ internal sealed class SettingsCacheFile(string file, string prefix)
             Sha256 = Hash(content),
             Cluster = clusterId,
             Created = [.. entries.Select(entry => entry.CreateRevision)],
+            Secret = [.. entries.Select(entry => entry.IsSecret)],
             Releases = rolledOut,
             ReleasesSha256 = rolledOut is null ? null : Hash(rolledOut),
         });
@@ -82,6 +83,7 @@ internal sealed class SettingsCacheFile(string file, string prefix)
             Sha256 = "",
             Cluster = null,
             Created = null,
+            Secret = null,
             Releases = null,
             ReleasesSha256 = null,
         })
@@ -93,6 +95,7 @@ internal sealed class SettingsCacheFile(string file, string prefix)
         {
             Key = item.Key,
             CreateRevision = content.Created?.ElementAtOrDefault(i) ?? 0,
+            IsSecret = content.Secret?.ElementAtOrDefault(i) ?? false,
             ModifyRevision = item.Revision,
             ContentType = item.ContentType,
             Value = item.Value,
@@ -134,6 +137,11 @@ internal sealed class SettingsCacheFile(string file, string prefix)
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
         [JsonPropertyOrder(-1)]
         public IReadOnlyList<long>? Created { get; init; }
+
+        /// <summary>Whether each item is secret.</summary>
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+        [JsonPropertyOrder(-1)]
+        public IReadOnlyList<bool>? Secret { get; init; }
 
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
         [JsonPropertyOrder(-1)]

@@ -47,8 +47,12 @@ internal sealed class BackgroundWorkExecution : IDisposable
         }
         catch (Exception e) when (!StopExceptionClassifier.IsOrderly(e) || (_held.IsHeld && !stopping.IsCancellationRequested))
         {
-            CallListeners(
-                () => Span?.SetStatus(ActivityStatusCode.Error, FailureSummaryFormatter.Of(e)).SetTag("error.type", e.GetType().FullName).AddException(e));
+            CallListeners(() => Span?.SetStatus(ActivityStatusCode.Error, FailureSummaryFormatter.Of(e, scopes)).SetTag("error.type", e.GetType().FullName)
+                .AddException(e, new TagList
+                {
+                    { "exception.message", FailureSummaryFormatter.Redact(e.Message, scopes) },
+                    { "exception.stacktrace", FailureSummaryFormatter.Redact(e.ToString(), scopes) },
+                }));
             throw;
         }
     }

@@ -1,7 +1,10 @@
 using System.Diagnostics;
 using System.Text;
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Hosting;
 
@@ -12,7 +15,7 @@ internal static class FailureSummaryFormatter
     private const string Arrow = " ---> ";
 
     /// <summary>Returns the exception chain and the trace ID. Outer messages are shortened first.</summary>
-    public static string Of(Exception fault, Activity? span = null)
+    public static string Of(Exception fault, IServiceScopeFactory scopes, Activity? span = null)
     {
         // The exception that names a blocking former holder explains more than its own cause does.
         Exception? block = FormerHolderErrorMarker.Find(fault);
@@ -24,11 +27,27 @@ internal static class FailureSummaryFormatter
                 wrappers.Add(cause);
         }
         string trace = span is { IdFormat: ActivityIdFormat.W3C } ? $" (trace {span.TraceId})" : "";
-        string root = $"{cause.GetType().Name}: {cause.Message}";
+        string root = $"{cause.GetType().Name}: {Redact(cause.Message, scopes)}";
         int maxBytes = JobRules.MessageBytesMax - trace.Length;
         int spare = maxBytes - Encoding.UTF8.GetByteCount(root) - wrappers.Sum(wrapper => wrapper.GetType().Name.Length + Arrow.Length);
-        IEnumerable<string> outer = wrappers.Select(wrapper => wrapper.GetType().Name + Shorten($": {wrapper.Message}", spare / wrappers.Count));
+        IEnumerable<string> outer = wrappers
+            .Select(wrapper => wrapper.GetType().Name + Shorten($": {Redact(wrapper.Message, scopes)}", spare / wrappers.Count));
         return Shorten(string.Join(Arrow, outer.Append(root)), maxBytes) + trace;
+    }
+
+    /// <summary>Removes the secrets of the application's configuration from a message.</summary>
+    public static string Redact(string message, IServiceScopeFactory scopes)
+    {
+        try
+        {
+            using IServiceScope scope = scopes.CreateScope();
+            return SecretRedactor.Redact(message, SecretRedactor.SecretsOf(scope.ServiceProvider.GetService<IConfiguration>()));
+        }
+        // The work has outlived its host, so the secrets are unknown.
+        catch (ObjectDisposedException)
+        {
+            return SecretRedactor.Hidden;
+        }
     }
 
     /// <summary>Replaces control characters and truncates a message to a size in UTF-8.</summary>

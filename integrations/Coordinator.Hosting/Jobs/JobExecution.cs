@@ -127,7 +127,7 @@ internal sealed class JobExecution(
 
     private RunResult Fail(Exception fault, Activity? span)
     {
-        RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureSummaryFormatter.Of(fault, span) };
+        RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureSummaryFormatter.Of(fault, scopes, span) };
         bool isBlocked = FormerHolderErrorMarker.Find(fault) is not null;
         JobLog.Failed(log, fault, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked));
         return failed;

@@ -76,7 +76,7 @@ internal sealed class LeaderServiceRunner<TService>(
                     pause.Reset();
                 if (fault is null)
                     continue;
-                state.Failed(fault, time.GetElapsedTime(campaigned));
+                state.Failed(FailureSummaryFormatter.Of(fault, scopes), time.GetElapsedTime(campaigned));
                 TimeSpan next = pause.NextDelayWithJitter();
                 LeaderServiceLog.Failed(log, fault, state.Name, DurationFormat.Of(next));
                 await Task.Delay(next, time, stopping.Token);

@@ -44,8 +44,8 @@ internal sealed class LeaderServiceState(string name, LeaderServiceOptions optio
 
     /// <summary>Records a failure, which is forgotten if it does not recur within twice the expected time.</summary>
     /// <param name="attempt">The duration of the campaign and of the work that failed.</param>
-    public void Failed(Exception fault, TimeSpan attempt) => _failures = new Failures(
-        (RecentFailures?.Count ?? 0) + 1, FailureSummaryFormatter.Of(fault), time.GetTimestamp(),
+    public void Failed(string summary, TimeSpan attempt) => _failures = new Failures(
+        (RecentFailures?.Count ?? 0) + 1, summary, time.GetTimestamp(),
         2 * (Options.MaxRetryDelay + (attempt < MaxAttempt ? attempt : MaxAttempt)));
 
     /// <summary>Records that the service did not end within its stop timeout.</summary>

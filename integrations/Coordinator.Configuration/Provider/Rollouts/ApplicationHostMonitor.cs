@@ -36,6 +36,8 @@ internal sealed class ApplicationHostMonitor(IHost host, HostIntegrationServices
     /// <summary>Validates the host's options. Null if the host's service registrations are unknown.</summary>
     public HostConfigurationValidator? Validator { get; } = hook is null ? null : HostConfigurationValidator.Of(host, hook);
 
+    public IConfiguration? Configuration { get; } = host.Services.GetService<IConfiguration>();
+
     public HostIntegrationServices? Hook => hook;
 
     public HostLifetimePhase Phase => _lifetime?.ApplicationStopping.IsCancellationRequested == true ? HostLifetimePhase.Stopping

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -11,7 +12,7 @@ namespace Coordinator.Configuration.Provider;
 /// Validates the whole configuration that a change would give one host, across all of its Coordinator sources. The
 /// sources share this object, so each draft is validated once. This class is thread-safe.
 /// </summary>
-internal sealed class HostConfigurationValidator(OptionsValidationRunner options, IReadOnlyList<IRolloutTarget> sources)
+internal sealed class HostConfigurationValidator(OptionsValidationRunner options, IReadOnlyList<IRolloutTarget> sources, IConfiguration? settings)
 {
     /// <summary>More problems would not fit in a report.</summary>
     private const int MaxProblems = 50;
@@ -24,7 +25,8 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
 
     public static HostConfigurationValidator Of(IHost host, HostIntegrationServices hook) => OfHosts.GetValue(
         host, _ => new HostConfigurationValidator(
-            new OptionsValidationRunner(host.Services, hook), [.. host.Services.GetServices<HostIntegrationServices>().Select(one => one.Source)]));
+            new OptionsValidationRunner(host.Services, hook), [.. host.Services.GetServices<HostIntegrationServices>().Select(one => one.Source)],
+            host.Services.GetService<IConfiguration>()));
 
     /// <summary>Validates a draft or rollout.</summary>
     /// <param name="clusterId">The cluster that stores the change. Sources of other clusters are unaffected.</param>
@@ -77,8 +79,10 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
         // Ignore problems that also exist without the changes.
         IReadOnlyList<(string Option, string Problem)> before = await options.FindProblemsAsync(previews, source => source.Before).ConfigureAwait(false);
         IReadOnlyList<(string Option, string Problem)> after = await options.FindProblemsAsync(previews, source => source.After).ConfigureAwait(false);
+        IEnumerable<string> secrets = SecretRedactor.SecretsOf(settings)
+            .Concat(sources.SelectMany(source => source.Secrets)).Concat(previews.SelectMany(preview => preview.Before.Secrets.Value));
         string problem = string.Join(
-            ' ', after.Except(before).Take(MaxProblems).Select(one => $"{one.Option}: {ValidationErrorRedactor.Redact(one.Problem, changes)}"));
+            ' ', after.Except(before).Take(MaxProblems).Select(one => $"{one.Option}: {ValidationErrorRedactor.Redact(one.Problem, changes, secrets)}"));
         return problem.Length > 0 ? new ValidationResult(problem) : new ValidationResult
         {
             Sources = [.. previews.Select(preview => preview.Version).Where(version => version.Sections.Count > 0)],

@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -7,7 +8,7 @@ namespace Coordinator.Configuration.Provider;
 /// The operations on the application's settings that <see cref="InstanceRolloutDriver"/> needs to validate and apply
 /// rollouts.
 /// </summary>
-internal interface IRolloutTarget
+internal interface IRolloutTarget : ISecretSource
 {
     /// <summary>The revision up to which all changes have been applied.</summary>
     long Revision { get; }

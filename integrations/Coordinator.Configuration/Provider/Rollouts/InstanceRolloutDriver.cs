@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
 using ConfigEntry = Coordinator.Client.ConfigEntry;
@@ -154,7 +155,7 @@ internal sealed class InstanceRolloutDriver
     public bool HostStopping(IReadOnlyDictionary<string, string> failed) => Invoke(machine => machine.HostStopping(Redact(failed), _settings.Revision));
 
     /// <inheritdoc cref="InstanceRolloutStateMachine.Crashed"/>
-    public bool Crashed(string problem) => Invoke(machine => machine.Crashed(ValidationErrorRedactor.Redact(problem, machine.AllChanges), _settings.Revision));
+    public bool Crashed(string problem) => Invoke(machine => machine.Crashed(Redact(problem), _settings.Revision));
 
     /// <inheritdoc cref="InstanceRolloutStateMachine.SettingsChanged"/>
     public void Changed()
@@ -235,7 +236,10 @@ internal sealed class InstanceRolloutDriver
 
     // The caller holds the lock of the machine.
     private Dictionary<string, string> Redact(IReadOnlyDictionary<string, string> failing) =>
-        failing.ToDictionary(check => check.Key, check => ValidationErrorRedactor.Redact(check.Value, _machine.AllChanges));
+        failing.ToDictionary(check => check.Key, check => Redact(check.Value));
+
+    private string Redact(string message) => ValidationErrorRedactor.Redact(
+        message, _machine.AllChanges, _settings.Secrets.Concat(Hosts.All.SelectMany(host => SecretRedactor.SecretsOf(host.Configuration))));
 
     /// <summary>Passes an input to the machine and performs the resulting steps.</summary>
     private async Task WorkAsync(Action<InstanceRolloutStateMachine> input, CancellationToken stopping)

@@ -1,29 +1,27 @@
 using System.Text.RegularExpressions;
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
 /// Removes setting values from error messages before they are reported. Reports reach server logs and all readers of
-/// the prefix, and an instance does not know which values are secret.
+/// the prefix, and an instance does not know which new values are secret.
 /// </summary>
 internal static partial class ValidationErrorRedactor
 {
-    private const string Hidden = "***";
+    private const string Hidden = SecretRedactor.Hidden;
 
-    /// <summary>A shorter value is removed only if quoted, because it would match ordinary text.</summary>
-    private const int MinUnquotedLength = 4;
-
-    /// <summary>Removes the new values of the changes, and any quoted parts of those values.</summary>
-    public static string Redact(string message, IReadOnlyList<RolloutSettingChange> changes)
+    /// <summary>Removes the known secrets, the new values of the changes, and quoted parts of those values.</summary>
+    public static string Redact(string message, IReadOnlyList<RolloutSettingChange> changes, IEnumerable<string> secrets)
     {
         string[] values = [.. changes.SelectMany(ValuesOf).Distinct().OrderByDescending(value => value.Length)];
-        message = BinderValue().Replace(message, "");
-        foreach (string value in values.Where(value => value.Length >= MinUnquotedLength))
+        // Replace both kinds in one pass, because one value can be part of another.
+        message = SecretRedactor.Redact(BinderValue().Replace(message, ""), secrets.Concat(values.SelectMany(SecretRedactor.WithCredentials)));
+        foreach (string value in values.Where(value => value.Length >= SecretRedactor.MinUnquotedLength))
             message = message.Replace(value, Hidden, StringComparison.OrdinalIgnoreCase);
-        return Quoted().Replace(message, quoted =>
-            values.Any(value => value.Contains(quoted.Groups[2].Value, StringComparison.OrdinalIgnoreCase)) ? $"'{Hidden}'" : quoted.Value);
+        return SecretRedactor.RedactQuoted(message, quoted => values.Any(value => value.Contains(quoted, StringComparison.OrdinalIgnoreCase)));
     }
 
     /// <summary>Removes the text that the errors of the JSON parser quote.</summary>
@@ -38,9 +36,6 @@ internal static partial class ValidationErrorRedactor
     // The configuration binder writes: Failed to convert configuration value 'x' at 'Shop:Items' to type '...'.
     [GeneratedRegex("(?<=configuration value) '.*'(?= at ')", RegexOptions.Singleline)]
     private static partial Regex BinderValue();
-
-    [GeneratedRegex("""(?<!\w)(['"])(.+?)\1(?!\w)""", RegexOptions.Singleline)]
-    private static partial Regex Quoted();
 
     [GeneratedRegex("'.*'", RegexOptions.Singleline)]
     private static partial Regex AllQuoted();

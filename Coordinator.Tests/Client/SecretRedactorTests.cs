@@ -1,0 +1,21 @@
+using Coordinator.Client.Settings;
+using Microsoft.Extensions.Configuration;
+
+namespace Coordinator.Tests.Client;
+
+public sealed class SecretRedactorTests
+{
+    [Theory]
+    [InlineData("ConnectionStrings:shop", "Host=db;Database=shop;Password='a;b c'", "No \"shop\" for a;b c.", "No \"shop\" for ***.")]
+    [InlineData("Redis", "cache:6379,password=hunter2,ssl=true", "AUTH hunter2 failed.", "AUTH *** failed.")]
+    [InlineData("Broker", "amqp://shop:p%40ss@mq/", "Wrong p@ss.", "Wrong ***.")]
+    [InlineData("Maps:ApiKey", "a+b/c=", "GET /?k=a%2Bb%2Fc%3D failed.", "GET /?k=*** failed.")]
+    [InlineData("Db", "Password=ab;CdEfGhIj=", "Unknown keyword 'cdefghij'.", "Unknown keyword '***'.")]
+    [InlineData("Shop:City", "Geneva", "No shop in 'Geneva'.", "No shop in 'Geneva'.")]
+    public void Secrets_and_their_credentials_are_removed_and_other_text_is_kept(string key, string value, string message, string expected)
+    {
+        IConfigurationRoot settings = new ConfigurationBuilder().AddInMemoryCollection([new(key, value)]).Build();
+
+        Assert.Equal(expected, SecretRedactor.Redact(message, SecretRedactor.SecretsOf(settings)));
+    }
+}
