@@ -38,6 +38,12 @@ public sealed partial class CommandExamplesTests(InProcessGroupFixture group) : 
     [InlineData("config get", true)]
     public void An_invalid_command_is_reported(string command, bool isComplete) => Assert.NotEmpty(ErrorsIn(command, isComplete));
 
+    [Theory]
+    [InlineData("config set a b", "config put")]
+    [InlineData("config list app/", "config ls")]
+    public async Task A_verb_of_another_tool_suggests_the_matching_command(string command, string expected) => Assert.Contains(
+        $"Did you mean \"coordctl {expected}\"?", (await new CoordctlRunner(group.Address).AskAsync(WordsOf(command))).Error, StringComparison.Ordinal);
+
     [Fact]
     [Trait("Category", "Slow")]
     public async Task Commands_that_need_only_a_server_run()
@@ -57,7 +63,7 @@ public sealed partial class CommandExamplesTests(InProcessGroupFixture group) : 
     private static IEnumerable<string> CommandsIn(string script) =>
         Invocation().Matches(Comment().Replace(script.Replace("\\\n", " ", StringComparison.Ordinal), "")).Select(match => match.Groups[1].Value.Trim());
 
-    private static string[] WordsOf(string command) => [.. Word().Matches(command).Select(word => word.Value.Trim('"', '\''))];
+    internal static string[] WordsOf(string command) => [.. Word().Matches(command).Select(word => word.Value.Trim('"', '\''))];
 
     private static string[] ErrorsIn(string command, bool isComplete)
     {

@@ -75,6 +75,15 @@ internal static class CommandLineApplication
         string mistake = parsed.UnmatchedTokens is [var word, ..]
             ? $"Unrecognized command or argument \"{word}\"."
             : string.Join(' ', parsed.Errors.Select(error => error.Message));
+        string? meant = parsed.UnmatchedTokens switch
+        {
+            ["set", ..] => "put",
+            ["list", ..] => "ls",
+            ["delete" or "del" or "remove", ..] => "rm",
+            _ => null,
+        };
+        if (parsed.CommandResult.Command.Subcommands.Any(known => known.Name == meant))
+            mistake += $" Did you mean \"{command}{meant}\"?";
         return $"{mistake} Run \"{command}--help\" for usage.";
     }
 

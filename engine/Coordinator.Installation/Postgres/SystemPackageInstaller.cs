@@ -9,6 +9,7 @@ namespace Coordinator.Installation.Postgres;
 internal sealed class SystemPackageInstaller(Func<int?, string[]> commandFor, TextReader input, TextWriter output)
 {
     private const int DefaultMajor = 17;
+    private const int ModuleMajor = 16;
 
     public static SystemPackageInstaller? Find()
     {
@@ -22,7 +23,8 @@ internal sealed class SystemPackageInstaller(Func<int?, string[]> commandFor, Te
     public static string Advice(int? major) =>
         OperatingSystem.IsWindows() ? string.Join(' ', Winget(major))
         : OperatingSystem.IsMacOS() ? string.Join(' ', Homebrew(major))
-        : $"apt install postgresql{(major is null ? "" : $"-{major}")}   (Debian, Ubuntu; elsewhere dnf install postgresql-server, apk add postgresql)";
+        : ChildProcessRunner.FindOnPath("dnf") is not null ? string.Join(' ', Dnf(major))
+        : $"apt install postgresql{(major is null ? "" : $"-{major}")}   (Debian, Ubuntu; on Alpine, apk add postgresql)";
 
     /// <summary>Shows the command, and runs it on the terminal if the user agrees.</summary>
     /// <exception cref="IOException">The command failed.</exception>
@@ -47,7 +49,10 @@ internal sealed class SystemPackageInstaller(Func<int?, string[]> commandFor, Te
 
     private static string[] Dnf(int? major)
     {
-        string[] command = ["dnf", "install", $"postgresql{major}-server"];
+        // The default package of RHEL 8 and 9 and their derivatives is too old. Newer versions are module streams.
+        bool hasModules = File.Exists("/etc/os-release")
+            && File.ReadLines("/etc/os-release").Any(line => line is "PLATFORM_ID=\"platform:el8\"" or "PLATFORM_ID=\"platform:el9\"");
+        string[] command = ["dnf", "install", hasModules ? $"@postgresql:{major ?? ModuleMajor}/server" : $"postgresql{major}-server"];
         return Environment.IsPrivilegedProcess ? command : ["sudo", .. command];
     }
 }
