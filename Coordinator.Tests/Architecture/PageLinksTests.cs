@@ -37,11 +37,11 @@ public sealed partial class PageLinksTests
     }
 
     [Fact]
-    public void Every_folder_mentioned_in_the_contributing_guide_exists()
+    public void Every_path_mentioned_in_the_contributing_guide_exists()
     {
         string[] folders = [.. Folder().Matches(File.ReadAllText(Path.Combine(RepositoryRoot.Path, "CONTRIBUTING.md"))).Select(match => match.Groups[1].Value)];
         Assert.NotEmpty(folders);
-        Assert.All(folders, folder => Assert.True(Directory.Exists(Path.Combine(RepositoryRoot.Path, folder)), folder));
+        Assert.All(folders, folder => Assert.True(Path.Exists(Path.Combine(RepositoryRoot.Path, folder)), folder));
     }
 
     private static IEnumerable<string> Files(string extension) => RepositoryRoot.Files().Where(file => Path.GetExtension(file) == extension);
