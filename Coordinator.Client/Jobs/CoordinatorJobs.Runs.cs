@@ -81,6 +81,24 @@ public partial class CoordinatorJobs
         return result.Error == ErrorCode.Ok ? result.Token : throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, "");
     }
 
+    /// <summary>Reports the due times of a job that were skipped or that wait for a slot.</summary>
+    /// <returns>
+    /// Whether the cluster recorded skipped times. It ignores a repeated or outdated report, and every report below
+    /// feature level 13.
+    /// </returns>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
+    internal async Task<bool> ReportAsync(string name, DueTimeReport report, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await PutOnceAsync(new PutJob { Name = name, Report = report }, cancellationToken).ConfigureAwait(false) > 0;
+        }
+        catch (CoordinatorException e) when (e.Code is ErrorCode.MemberNotUpgraded or ErrorCode.ScheduleReplaced or ErrorCode.JobNotFound)
+        {
+            return false;
+        }
+    }
+
     /// <summary>Reads a job like <see cref="GetAsync"/>, but returns the wire representation.</summary>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<JobInfo?> ReadAsync(string name, CancellationToken cancellationToken)

@@ -38,6 +38,12 @@ public sealed record JobDescription
     public IReadOnlyList<JobRunDescription> Runs { get; init; } = [];
 
     /// <summary>
+    /// Gets up to 20 ranges of due times that did not run, from newest to oldest. In a listing, only the latest range
+    /// is included. The list is empty below feature level 13.
+    /// </summary>
+    public IReadOnlyList<SkippedRunsDescription> Skipped { get; init; } = [];
+
+    /// <summary>
     /// Gets the <see cref="CoordinatorClientOptions.ClientName"/> of up to 100 instances that register the job.
     /// </summary>
     public IReadOnlyList<string> Instances { get; init; } = [];
@@ -61,6 +67,7 @@ public sealed record JobDescription
         Pending = info.Pending is null ? null : PendingRunDescription.Of(info.Pending),
         AlsoPending = [.. info.AlsoPending.Select(PendingRunDescription.Of)],
         Runs = [.. info.Runs.Select(run => JobRunDescription.Of(run, isOver: true))],
+        Skipped = [.. info.Skipped.Select(SkippedRunsDescription.Of)],
         Instances = [.. info.Instances],
         InstanceCount = info.InstanceCount,
         LastSuccessAgo = info.LastSuccessUs < 0 ? null : TimeSpan.FromMicroseconds(info.LastSuccessUs),

@@ -13,12 +13,14 @@ public static class JobRules
     /// <summary>The maximum length of a failed run's message, in UTF-8 bytes.</summary>
     public const int MessageBytesMax = 256;
 
+    private const int MaxReportedRanges = 20;
+
     private static readonly long RetryMaxUs = Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond;
 
     internal static (ErrorCode, string)? Check(PutJob put) =>
-        put is { Schedule.Length: 0, Unregister: false } ? Invalid("The schedule must not be empty.")
+        put is { Schedule.Length: 0, Unregister: false, Report: null } ? Invalid("The schedule must not be empty.")
         : ResourceName.LabelProblem(put.Schedule) is { } problem ? Invalid($"Invalid schedule: {problem}")
-        : CheckTime(put.NextDueUnixMs) ?? CheckTime(put.FirstDueUnixMs) ?? CheckTime(put.AsOfUnixMs) ?? CheckName(put.Name);
+        : CheckTime(put.NextDueUnixMs) ?? CheckTime(put.FirstDueUnixMs) ?? CheckTime(put.AsOfUnixMs) ?? CheckReport(put.Report) ?? CheckName(put.Name);
 
     internal static (ErrorCode, string)? Check(ChangeJob change) =>
         change.Change == JobChange.None || !Enum.IsDefined(change.Change)
@@ -41,7 +43,7 @@ public static class JobRules
             : acquire.Value.Length == 0 ? Invalid($"A lock that is acquired for a job run must have the value \"{RunValue}\".")
             : run.ScheduleVersion <= 0 ? Invalid($"{run.ScheduleVersion} is not a valid schedule version.")
             : run.DueUnixMs <= 0 ? Invalid("A job run must specify its due time.")
-            : CheckTime(run.DueUnixMs) ?? CheckTime(run.NextDueUnixMs) ?? CheckTime(run.AsOfUnixMs);
+            : CheckTime(run.DueUnixMs) ?? CheckTime(run.NextDueUnixMs) ?? CheckTime(run.AsOfUnixMs) ?? CheckReport(run.Report);
     }
 
     internal static (ErrorCode, string)? CheckResult(ReleaseLock release)
@@ -61,6 +63,26 @@ public static class JobRules
         return result.RetryAfterUs < 0 || result.RetryAfterUs > RetryMaxUs
             ? (ErrorCode.InvalidHoldTime, $"The retry delay must be between 0 and {RetryMaxUs} µs, but is {result.RetryAfterUs} µs.")
             : CheckTime(result.AsOfUnixMs);
+    }
+
+    private static (ErrorCode, string)? CheckReport(DueTimeReport? report)
+    {
+        if (report is null)
+            return null;
+        if (report.Skipped.Count > MaxReportedRanges)
+            return Invalid($"A report can contain at most {MaxReportedRanges} ranges of skipped runs, but contains {report.Skipped.Count}.");
+        long previousMs = report.AfterUnixMs;
+        foreach (SkippedRuns range in report.Skipped)
+        {
+            if (range.FirstDueUnixMs <= previousMs || range.LastDueUnixMs < range.FirstDueUnixMs)
+                return Invalid("The ranges of skipped runs must be in ascending order and must not overlap.");
+            if (range.Count < 1 || range.Count - 1 > range.LastDueUnixMs - range.FirstDueUnixMs)
+                return Invalid($"{range.Count} is not a possible number of skipped runs for its range.");
+            if (!Enum.IsDefined(range.Reason))
+                return Invalid("The reason for skipping runs is not supported by this version.");
+            previousMs = range.LastDueUnixMs;
+        }
+        return CheckTime(report.AfterUnixMs) ?? CheckTime(previousMs) ?? CheckTime(report.QueuedDueUnixMs);
     }
 
     private static (ErrorCode, string)? CheckRerun(ChangeJob change) =>

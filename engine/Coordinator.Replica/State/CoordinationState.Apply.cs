@@ -365,6 +365,8 @@ public sealed partial class CoordinationState
                 return SetLimit(command, context);
             case Command.OperationOneofCase.PutJob when command.PutJob.Unregister:
                 return Jobs.Unregister(session, command.PutJob.Name, context);
+            case Command.OperationOneofCase.PutJob when command.PutJob.Report is not null:
+                return Jobs.Report(command.PutJob, context);
             case Command.OperationOneofCase.PutJob:
                 return PutJob(session, command, context);
             case Command.OperationOneofCase.ChangeJob:

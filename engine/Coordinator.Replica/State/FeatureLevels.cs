@@ -110,6 +110,9 @@ public static class FeatureLevels
     /// </summary>
     internal const int JobReruns = 11;
 
+    /// <summary>The level from which a job records its skipped due times and the run that waits for a slot.</summary>
+    internal const int JobDueTimeLedger = 13;
+
     /// <summary>
     /// The level from which the audit log records rollbacks and the steps of rollouts as actions, and describes the
     /// client of a change that has no session.
@@ -203,6 +206,7 @@ public static class FeatureLevels
             : command.AcquireLock is { Run: not null } ? Jobs
             : command.ChangeJob is { Change: JobChange.Rerun } ? JobReruns
             : command.AcquireLock is { Upgradeable: true } ? UpgradeableLocks
+            : command.PutJob is { Report: not null } ? JobDueTimeLedger
             : command.PutJob is { Unregister: true } ? JobUnregistration
             : command.CompactConfig is { RetentionUs: not 0 } ? SettingsArchive
             : IsLargeTransaction(command) || RestrictsReports(command) ? GuardedReleases
@@ -226,6 +230,12 @@ public static class FeatureLevels
         {
             command = command.Clone();
             command.PutJob.Unregister = false;
+        }
+        if ((command.PutJob?.Report ?? command.AcquireLock?.Run?.Report) is not null && level < JobDueTimeLedger)
+        {
+            command = command.Clone();
+            command.PutJob?.Report = null;
+            command.AcquireLock?.Run.Report = null;
         }
         if (command.ValidationBasis is not null && level < ValidationGuards)
             command = new Command(command) { ValidationBasis = null };

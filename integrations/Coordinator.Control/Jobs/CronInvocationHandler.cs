@@ -61,7 +61,7 @@ internal sealed class CronInvocationHandler(
                         await Task.Delay(wait.Time < PollInterval ? wait.Time.Value + TimeSpan.FromMilliseconds(1) : PollInterval, time, stopping);
                         break;
                     case CronRunAction.Start start:
-                        if (await StartAsync(start, version, next, stopping) is not { } run)
+                        if (await StartAsync(start, job, version, next, stopping) is not { } run)
                             break;
                         dueMs = start.DueUnixMs;
                         // Cron mails all output, so only the first run of a schedule warns.
@@ -121,14 +121,17 @@ internal sealed class CronInvocationHandler(
 
     /// <summary>Tries to start the run.</summary>
     /// <returns>The run, or null if it cannot start yet or another machine started it first.</returns>
-    private async Task<JobRun?> StartAsync(CronRunAction.Start step, long version, DateTimeOffset? next, CancellationToken stopping)
+    private async Task<JobRun?> StartAsync(CronRunAction.Start step, JobInfo job, long version, DateTimeOffset? next, CancellationToken stopping)
     {
+        // Earlier schedules are left out, because the cluster learns of an edited crontab only at its next invocation.
+        SchedulePeriod current = new(schedule, DateTimeOffset.FromUnixTimeMilliseconds(job.ScheduleSinceUnixMs), DateTimeOffset.MaxValue);
         StartRun start = new()
         {
             ScheduleVersion = version,
             DueUnixMs = step.DueUnixMs,
             NextDueUnixMs = next?.ToUnixTimeMilliseconds() ?? 0,
             AgainIfLost = options.IsAgainIfLost,
+            Report = SkippedRunFinder.Find(new JobScheduleHistory([current]), job, step.DueUnixMs),
         };
         DateTimeOffset scheduledFor = schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(step.DueUnixMs));
         try

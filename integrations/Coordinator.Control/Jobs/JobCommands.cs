@@ -160,6 +160,11 @@ internal static class JobCommands
                 OutcomeOf(past), CommandLineDurationFormat.Format(past.Duration), past.Instance, past.Message,
             ]));
         }
+        if (job.Skipped.Count > 0)
+        {
+            CommandOutputWriter.WriteTable(["skipped from", "to", "runs", "reason"], job.Skipped.Select(range => (IReadOnlyList<string>)
+                [HumanTimeFormat.Format(range.First), HumanTimeFormat.Format(range.Last), $"{range.Count}", range.Explain()]));
+        }
     }
 
     private static IReadOnlyList<string> RowOf(JobDescription job) =>

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Defines all log messages of scheduled jobs and startup tasks. Event IDs 4250 to 4299 are reserved for them and never
-/// change their meaning.
+/// Defines all log messages of scheduled jobs and startup tasks. Event IDs 4250 to 4299 and 4668 to 4689 are reserved
+/// for them and never change their meaning.
 /// </summary>
 internal static partial class JobLog
 {
@@ -82,6 +82,11 @@ internal static partial class JobLog
 
     [LoggerMessage(EventId = 4274, Message = "The watch for the jobs in group {Group} failed and will be restarted. {Reason}")]
     public static partial void NotFollowed(ILogger log, LogLevel level, int group, string reason);
+
+    [LoggerMessage(EventId = 4668,
+        Message = "Job \"{Name}\" skipped the runs from {First:yyyy-MM-dd HH:mm:ss zzz} to {Last:yyyy-MM-dd HH:mm:ss zzz} ({Count} in total), "
+            + "because {Reason}")]
+    public static partial void Skipped(ILogger log, LogLevel level, string name, DateTimeOffset first, DateTimeOffset last, long count, string reason);
 
     [LoggerMessage(4280, LogLevel.Information, "Startup task \"{Name}\" is starting with token {Token}")]
     public static partial void TaskBegins(ILogger log, string name, long token);

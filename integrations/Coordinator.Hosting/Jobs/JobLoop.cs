@@ -97,8 +97,9 @@ internal sealed class JobLoop(
         // Read the cluster's state before the step, so that a step is never combined with a newer schedule version.
         JobInfo? info = state.Info;
         NextJobAction step = state.Next(time.GetUtcNow());
-        if (info is null || step.Due is not { } due)
+        if (info is null || step.Due is null)
         {
+            await ReportDueTimesAsync(stopping);
             state.Failure = null;
             await JobDueTimeWaiter.UntilAsync(step.At, changed, time, stopping);
             return;
@@ -106,16 +107,12 @@ internal sealed class JobLoop(
         if (!await IsOwnTurnAsync(info, changed, stopping))
             return;
         // The slot is taken before the run is requested, so that an instance at its limit leaves the run to the others.
-        IDisposable? slot = await WaitForSlotAsync(due, step.NextDue, info, stopping);
+        IDisposable? slot = await WaitForSlotAsync(step, stopping);
         try
         {
-            if (slot is null || !IsCurrent(info))
-                return;
-            // A later run might have become due during the wait. Otherwise, the run starts even with MissedRuns.Skip,
-            // because it was found in time.
-            if (state.Next(time.GetUtcNow()) is { Due: not null } latest)
-                step = latest;
-            else if (step.NextDue <= time.GetUtcNow())
+            // The job might have changed during the wait, or a later run might have become due.
+            (info, step) = (state.Info, state.Next(time.GetUtcNow()));
+            if (slot is null || info is null || !CanRequest(step))
                 return;
             if (await TryStartAsync(step, info, stopping) is { } start)
             {
@@ -130,37 +127,69 @@ internal sealed class JobLoop(
     }
 
     /// <summary>Waits until this instance is below its limit on concurrent runs.</summary>
-    /// <returns>The slot, or <see langword="null"/> if the job changed or the host is stopping.</returns>
-    private async Task<IDisposable?> WaitForSlotAsync(DateTimeOffset due, DateTimeOffset? nextDue, JobInfo info, CancellationToken stopping)
+    /// <returns>The slot, or <see langword="null"/> if no run is due anymore or the host is stopping.</returns>
+    private async Task<IDisposable?> WaitForSlotAsync(NextJobAction step, CancellationToken stopping)
     {
         using CancellationTokenSource waiting = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         Task<IDisposable> slot = runs.EnterAsync(state.RegisteredName, waiting.Token);
-        Task either = WaitWhileCurrentAsync(slot, info);
-        state.WaitsForSlot = !either.IsCompleted;
-        // Warn no later than the next due time, because that run can replace the waiting one.
-        long warnAfter = Math.Clamp((nextDue - time.GetUtcNow())?.Ticks ?? long.MaxValue, MinPause.Ticks, JobRunPlanner.OnTime.Ticks);
-        await either.WaitAsync(TimeSpan.FromTicks(warnAfter), time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!either.IsCompleted)
-            JobLog.WaitsForSlot(log, state.Name, state.Schedule.InZone(due));
-        await either;
+        Task queued = StayQueuedAsync(slot, step, stopping);
+        await queued.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         state.WaitsForSlot = false;
         await waiting.CancelAsync();
         await ((Task)slot).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return slot.IsCanceled ? null : await slot;
+        IDisposable? taken = slot.IsCanceled ? null : await slot;
+        if (!queued.IsCompletedSuccessfully)
+            taken?.Dispose();
+        await queued;
+        return taken;
     }
 
     /// <summary>
-    /// Waits for a task unless the job changes. A configuration reload that does not affect the job does not end the
-    /// wait, so the run keeps its place in the queue.
+    /// Keeps the job's place in the queue for as long as any of its runs is due. Each due time is reported before the
+    /// wait, so that a successor of this instance does not count the run as missed.
     /// </summary>
-    private async Task WaitWhileCurrentAsync(Task task, JobInfo info)
+    private async Task StayQueuedAsync(Task slot, NextJobAction first, CancellationToken stopping)
     {
-        for (Task changed = state.Changed; !task.IsCompleted && IsCurrent(info); changed = state.Changed)
-            await Task.WhenAny(task, changed);
+        // Warn no later than the next due time, because that run can replace the waiting one.
+        DateTimeOffset warnAt = time.GetUtcNow().AddTicks(
+            Math.Clamp((first.NextDue - time.GetUtcNow())?.Ticks ?? long.MaxValue, MinPause.Ticks, JobRunPlanner.OnTime.Ticks));
+        while (!slot.IsCompleted && !stopping.IsCancellationRequested)
+        {
+            Task changed = state.Changed;
+            DateTimeOffset now = time.GetUtcNow();
+            NextJobAction step = state.Next(now);
+            if (!CanRequest(step))
+                return;
+            if (now >= warnAt)
+            {
+                JobLog.WaitsForSlot(log, state.Name, state.Schedule.InZone(first.Due!.Value));
+                warnAt = DateTimeOffset.MaxValue;
+            }
+            state.Queue(step);
+            await ReportDueTimesAsync(stopping);
+            DateTimeOffset? next = state.NextAfter(step.Due!.Value, now, now);
+            await JobDueTimeWaiter.UntilAsync(next < warnAt ? next.Value : warnAt, Task.WhenAny(slot, changed), time, stopping);
+        }
     }
 
-    /// <summary>Returns whether a run that was planned from <paramref name="info"/> can still be requested.</summary>
-    private bool IsCurrent(JobInfo info) => state.IsEnabled && ReferenceEquals(info, state.Info) && followers.IsFollowing(state);
+    private bool CanRequest(NextJobAction step) => step.Due is not null && state.IsEnabled && followers.IsFollowing(state);
+
+    private async Task ReportDueTimesAsync(CancellationToken stopping)
+    {
+        if (state.FindUnreported(time.GetUtcNow()) is { } report && await followers.ReportAsync(client.Jobs, state, report, stopping))
+            LogSkipped(report);
+    }
+
+    private void LogSkipped(DueTimeReport report)
+    {
+        foreach (SkippedRunsDescription range in report.Skipped.Select(SkippedRunsDescription.Of))
+        {
+            // A pause is intended, and an overlap has its own warning.
+            LogLevel level = range.Reason is JobSkipReason.Paused or JobSkipReason.Overlap ? LogLevel.Information : LogLevel.Warning;
+            (DateTimeOffset first, DateTimeOffset last, string why) = (state.Schedule.InZone(range.First), state.Schedule.InZone(range.Last), range.Explain());
+            JobLog.Skipped(log, level, state.Name, first, last, range.Count, why);
+        }
+    }
 
     private async Task<bool> IsOwnTurnAsync(JobInfo info, Task changed, CancellationToken stopping)
     {
@@ -186,6 +215,7 @@ internal sealed class JobLoop(
             ScheduleVersion = info.ScheduleVersion,
             DueUnixMs = due.ToUnixTimeMilliseconds(),
             NextDueUnixMs = step.NextDue?.ToUnixTimeMilliseconds() ?? 0,
+            Report = state.FindSkippedBefore(due, info, time.GetUtcNow()),
             AgainIfLost = await CanRestartIfLostAsync(due, step.Attempt - 1 - failures, stopping),
         };
         JobRun? run;
@@ -206,6 +236,7 @@ internal sealed class JobLoop(
             await LogOccupiedAsync(stopping);
             return null;
         }
+        LogSkipped(start.Report);
         _hasLoggedOccupied = false;
         state.Failure = null;
         if (stopping.IsCancellationRequested || !state.IsEnabled)

@@ -58,6 +58,13 @@ internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogge
         }
     }
 
+    /// <inheritdoc cref="CoordinatorJobs.ReportAsync"/>
+    public async Task<bool> ReportAsync(CoordinatorJobs ofClient, LocalJobState state, DueTimeReport report, CancellationToken stopping)
+    {
+        using IDisposable slot = await _requests.EnterAsync(stopping);
+        return await ofClient.ReportAsync(state.Name, report, stopping);
+    }
+
     /// <summary>
     /// Ends a job's registration, if it has one. A registration that remained would keep other instances from returning
     /// to an earlier schedule.

@@ -23,6 +23,9 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     /// </summary>
     private static readonly TimeSpan MaxClockSkew = TimeSpan.FromMinutes(5);
 
+    /// <summary>The smallest step back that counts as a correction of this instance's clock.</summary>
+    private static readonly TimeSpan MinClockStep = TimeSpan.FromMinutes(1);
+
     private readonly Lock _gate = new();
     private volatile ScheduledJobOptions _options = options;
     private volatile JobSchedule _schedule = schedule;
@@ -36,7 +39,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     private DateTimeOffset _runningSince;
     private DateTimeOffset _startedUpTo;
     private DateTimeOffset _notBefore;
-    private (long Token, DateTimeOffset At)? _lastEnd;
+    private (long Token, DateTimeOffset? At)? _lastEnd;
     private DateTimeOffset? _succeededAt;
     private (long Version, DateTimeOffset At) _scheduleSince;
     private long _unknownUntilMs;
@@ -47,6 +50,9 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     private bool _isPut;
     private bool _isScheduleNew;
     private DateTimeOffset _putAt;
+    private DateTimeOffset _latestOwn;
+    private bool _isClockCorrected;
+    private (long First, long Last) _queued;
 
     public string Name { get; } = name;
 
@@ -117,6 +123,8 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
         }
     }
 
+    private JobPlanRules Rules => new(Options.OnMissedRuns, Options.OnOverlap);
+
     /// <summary>Applies reloaded options.</summary>
     public void Configure(ScheduledJobOptions newOptions, JobSchedule newSchedule)
     {
@@ -145,8 +153,9 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     {
         lock (_gate)
         {
+            ObserveClock(own);
             return _isScheduleNew || (_info is { } info && (info.Schedule == Schedule.Text
-                ? _isNextDueStale || (IsAhead(info, own) && (own - _putAt).Duration() >= CorrectionPause)
+                ? _isNextDueStale || _isClockCorrected || (IsAhead(info, own) && (own - _putAt).Duration() >= CorrectionPause)
                 : !_isPut && !info.Followed));
         }
     }
@@ -157,7 +166,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     {
         lock (_gate)
         {
-            (_isPut, _putAt, _isScheduleNew, _isNextDueStale) = (true, own, false, false);
+            (_isPut, _putAt, _isScheduleNew, _isNextDueStale, _isClockCorrected) = (true, own, false, false, false);
             return Schedule;
         }
     }
@@ -190,6 +199,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
         JobInfo? before;
         lock (_gate)
         {
+            ObserveClock(own);
             before = _info;
             (_info, _reportedAt, _notBefore, _isPut) = (info, own, default, false);
             // The cluster has lost data, and decides again which runs are owed.
@@ -205,10 +215,11 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
             // later updates would make the success appear more recent.
             DateTimeOffset now = _clock.Of(own);
             // Limit the end time of the last run to the current time, in case the clock that recorded it was ahead.
+            // If that clock was far ahead and this instance did not see the run end, the end time is unknown.
             if (info.Runs is [var last, ..] && last.Token != _lastEnd?.Token)
-                _lastEnd = (last.Token, Earlier(EndOf(last), now));
-            if (info.Runs is [{ Outcome: RunOutcome.Succeeded }, ..])
-                _succeededAt = _lastEnd?.At;
+                _lastEnd = (last.Token, EndOf(last) - now > MaxClockSkew && before is null ? null : Earlier(EndOf(last), now));
+            if (info.Runs is [{ Outcome: RunOutcome.Succeeded }, ..] && _lastEnd?.At is { } ended)
+                _succeededAt = ended;
             else if (info.LastSuccessUs >= 0)
                 _succeededAt ??= now - TimeSpan.FromMicroseconds(info.LastSuccessUs);
             // A schedule that an incorrect clock dated far in the future applies from the time that it is first seen.
@@ -237,6 +248,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     {
         lock (_gate)
         {
+            ObserveClock(own);
             if (_info is null || _runsLocally)
                 return NextJobAction.None;
             if (own < _notBefore)
@@ -244,6 +256,51 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
             NextJobAction step = Plan(_info, own);
             DateTimeOffset at = _clock.OwnAt(step.At, own);
             return step with { At = IsAhead(_info, own) ? Earlier(at, own + CorrectionPause) : at };
+        }
+    }
+
+    /// <summary>Records that the run of <paramref name="step"/> was found in time and waits for a slot.</summary>
+    public void Queue(NextJobAction step)
+    {
+        lock (_gate)
+        {
+            if (step is { Waiting: null, Due: { } due })
+                _queued = (_queued.First > 0 && WaitsForSlot ? _queued.First : due.ToUnixTimeMilliseconds(), due.ToUnixTimeMilliseconds());
+            else if (!WaitsForSlot)
+                _queued = default;
+            WaitsForSlot = true;
+        }
+    }
+
+    /// <summary>Returns the due times that are passed over when the run for <paramref name="due"/> starts.</summary>
+    public DueTimeReport FindSkippedBefore(DateTimeOffset due, JobInfo info, DateTimeOffset own)
+    {
+        lock (_gate)
+            return SkippedRunFinder.Find(JobRunPlanner.TimelineOf(Schedule, View(info, own)), info, due.ToUnixTimeMilliseconds(), _queued);
+    }
+
+    /// <summary>
+    /// Returns the skipped and queued due times that the cluster has no record of, or <see langword="null"/> if there
+    /// are none. Due times during a run or a pause are reported when it ends.
+    /// </summary>
+    public DueTimeReport? FindUnreported(DateTimeOffset own)
+    {
+        lock (_gate)
+        {
+            if (_runsLocally || _info is not { Paused: false, Run: null } info || info.Schedule != Schedule.Text)
+                return null;
+            ClusterJobState job = View(info, own);
+            // The cluster has not yet reported the run that this instance started last.
+            if (job.DueAfter.ToUnixTimeMilliseconds() > info.DueAfterUnixMs)
+                return null;
+            DateTimeOffset now = _clock.Of(own);
+            JobScheduleHistory timeline = JobRunPlanner.TimelineOf(Schedule, job);
+            long? dueMs = JobRunPlanner.FindDue(timeline, Rules, job, now)?.ToUnixTimeMilliseconds();
+            DueTimeReport report = SkippedRunFinder.Find(timeline, info, dueMs ?? (now.ToUnixTimeMilliseconds() + 1), _queued);
+            // With the other policies, a successor starts a late run anyway.
+            if (Options.OnMissedRuns == MissedRuns.Skip && dueMs == _queued.Last && dueMs != info.QueuedDueUnixMs)
+                report.QueuedDueUnixMs = _queued.Last;
+            return report is { Skipped.Count: 0, QueuedDueUnixMs: 0 } ? null : report;
         }
     }
 
@@ -346,6 +403,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     {
         lock (_gate)
         {
+            ObserveClock(own);
             if (!IsEnabled)
                 return null;
             if (Failure is { } failure)
@@ -378,8 +436,26 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     private bool IsAhead(JobInfo info, DateTimeOffset own) =>
         info.Schedule == Schedule.Text && TimeOf(info.DueAfterUnixMs) - _clock.Of(own) > MaxClockSkew;
 
-    private NextJobAction Plan(JobInfo info, DateTimeOffset own) =>
-        JobRunPlanner.Next(Schedule, new JobPlanRules(Options.OnMissedRuns, Options.OnOverlap), View(info, own), _clock.Of(own));
+    /// <summary>
+    /// Detects that this instance's clock was set back, and discards the times that are now in the future. They would
+    /// otherwise block the job, and satisfy its health check, until the clock reaches them again.
+    /// </summary>
+    private void ObserveClock(DateTimeOffset own)
+    {
+        bool isSetBack = _latestOwn - own > MinClockStep;
+        _latestOwn = own;
+        if (!isSetBack)
+            return;
+        _clock.Reset();
+        (_isClockCorrected, _startedUpTo, _notBefore) = (true, default, default);
+        (_reportedAt, _runningSince, _scheduleSince.At) = (Earlier(_reportedAt, own), Earlier(_runningSince, own), Earlier(_scheduleSince.At, own));
+        if (_lastEnd is { } end && end.At > own)
+            _lastEnd = (end.Token, null);
+        if (_succeededAt > own)
+            _succeededAt = own;
+    }
+
+    private NextJobAction Plan(JobInfo info, DateTimeOffset own) => JobRunPlanner.Next(Schedule, Rules, View(info, own), _clock.Of(own));
 
     private ClusterJobState View(JobInfo info, DateTimeOffset own)
     {
@@ -396,6 +472,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
             DueAfter = dueAfter > startedUpTo ? dueAfter : startedUpTo,
             IsPaused = info.Paused,
             IsRunning = info.Run is not null,
+            Queued = [TimeOf(info.QueuedDueUnixMs), TimeOf(_queued.Last)],
             FreeSince = _lastEnd?.At,
             Waiting = info.Pending is null ? [] : [.. info.AlsoPending.Prepend(info.Pending).Select(pending => AttemptOf(pending, reportedAt))],
         };
@@ -408,9 +485,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     private static PendingJobAttempt AttemptOf(PendingRun pending, DateTimeOffset reportedAt) => new(
         TimeOf(pending.DueUnixMs), pending.Attempt, reportedAt + TimeSpan.FromMicroseconds(pending.WaitUs), pending.AskedFor, pending.Failures, pending.Rerun);
 
-    private static DateTimeOffset EndOf(JobRunInfo run) => run.EndedUnixMs > 0
-        ? TimeOf(run.EndedUnixMs)
-        : TimeOf(run.StartedUnixMs) + TimeSpan.FromMicroseconds(run.TookUs);
+    private static DateTimeOffset EndOf(JobRunInfo run) => TimeOf(SkippedRunFinder.EndOf(run));
 
     private static DateTimeOffset Earlier(DateTimeOffset a, DateTimeOffset b) => a < b ? a : b;
 

@@ -38,7 +38,7 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     public List<ulong> Replaced { get; } = [];
 
     /// <summary>
-    /// The replaced schedules that were in effect after <see cref="DueAfterMs"/>, oldest first. The followers compute
+    /// The replaced schedules that were in effect after <see cref="SettledMs"/>, oldest first. The followers compute
     /// from them which runs were missed before a schedule change.
     /// </summary>
     public List<PreviousJobSchedule> Earlier { get; } = [];
@@ -67,6 +67,11 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
 
     /// <summary>The due times of the runs that have been started, in Unix time.</summary>
     public StartedJobRunDueTimes Started { get; } = new();
+
+    public DueTimeLedger Ledger { get; } = new();
+
+    /// <summary>The Unix time up to which no due time remains to be started or reported as skipped.</summary>
+    public long SettledMs => Ledger.AccountedMs == 0 ? DueAfterMs : Math.Min(DueAfterMs, Ledger.AccountedMs);
 
     /// <summary>The Unix time of the next run for display, or 0 if there is none.</summary>
     public long NextDueMs { get; set; }
@@ -136,8 +141,16 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     {
         if (waiting.Due.IsAdditional)
             Requested.Add(waiting);
+        else if (Waiting is null)
+            Waiting = waiting;
         else
-            Waiting ??= waiting;
+            Ledger.Dropped(waiting, Contracts.SkipReason.Missed);
+    }
+
+    public void DropWaiting(Contracts.SkipReason reason)
+    {
+        Ledger.Dropped(Waiting, reason);
+        Waiting = null;
     }
 
     public void RemoveWaiting(Predicate<JobRunAttempt> match)

@@ -92,6 +92,8 @@ internal static class JobQueries
     {
         JobInfo info = Describe(job, nowUs, runs);
         info.Instances.Add(job.Followers.Values.Take(MaxInstances).Select(follower => follower.Session.Metadata));
+        info.Skipped.Add(Enumerable.Reverse(job.Ledger.Skipped).Take(runs).Select(range =>
+            new SkippedRuns { FirstDueUnixMs = range.FirstMs, LastDueUnixMs = range.LastMs, Count = range.Count, Reason = range.Reason }));
         // The run was skipped, for example during a pause. The next due time is unknown until a follower reports it.
         if (job.NextDueMs <= job.SkippedToMs)
             info.NextDueUnixMs = 0;
@@ -117,6 +119,9 @@ internal static class JobQueries
             Followed = job.IsFollowed,
             Once = job.IsOnce,
             UnknownUntilUnixMs = job.UnknownUntilMs,
+            AccountedUnixMs = job.Ledger.AccountedMs,
+            QueuedDueUnixMs = job.Ledger.QueuedMs,
+            ResumedUnixMs = job.Ledger.AccountedMs == 0 ? 0 : job.SkippedToMs,
             Unrepaired = job.FindUnrepaired() is { } unrepaired ? Describe(unrepaired, nowUs) : null,
         };
         for (int i = job.Past.Count - 1; i >= 0 && info.Runs.Count < runs; i--)

@@ -45,6 +45,7 @@ internal static class JobRestorer
     private static void KeepMissedRuns(Job before, Job job, long? lostUntilMs)
     {
         job.SkippedToMs = before.SkippedToMs;
+        job.Ledger.CopyFrom(before.Ledger);
         job.Earlier.AddRange(before.Earlier);
         // A time that precedes the job's own records cannot be the time of the restore. The first command for the job
         // then sets the bound.

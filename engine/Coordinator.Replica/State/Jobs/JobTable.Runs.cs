@@ -41,7 +41,7 @@ internal sealed partial class JobTable
                 job.SkippedToMs = Math.Max(job.SkippedToMs, change.AsOfUnixMs);
                 SetDueAfter(job, Math.Max(job.DueAfterMs, job.SkippedToMs));
                 if (job.Waiting is { Due.IsManual: false })
-                    job.Waiting = null;
+                    job.DropWaiting(SkipReason.Paused);
                 break;
             case JobChange.RunNow:
                 ManualRunQueue.RunNow(job, change, context);
@@ -72,6 +72,9 @@ internal sealed partial class JobTable
         AlignWithClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
         WaitingJobRun? waiting = job.FindWaiting(start.DueUnixMs);
         ErrorCode rejection = FindRejection(job, waiting, start, context);
+        // The sender has not seen the latest change of the ledger, and plans again when that change arrives.
+        if (rejection == ErrorCode.Ok && start.Report is { } report && start.DueUnixMs > job.Ledger.AccountedMs && job.Ledger.IsStale(report))
+            return ErrorCode.RunAlreadyStarted;
         if (rejection != ErrorCode.Ok || !(waiting?.IsUnknown ?? start.DueUnixMs <= job.UnknownUntilMs))
             return rejection;
         JobRunAttempt run = Take(job, start, context);
@@ -198,6 +201,9 @@ internal sealed partial class JobTable
     private JobRunAttempt Take(Job job, StartRun start, in EntryApplyContext context)
     {
         JobRunAttempt run = job.FindWaiting(start.DueUnixMs)?.Due ?? new JobRunAttempt(start.DueUnixMs, Attempt: 1, JobRunKind.Scheduled);
+        job.Ledger.Started(start);
+        if (job.Waiting?.Due.DueMs < run.DueMs && !run.IsAdditional)
+            job.DropWaiting(SkipReason.Missed);
         // Unless the run is an additional one, it supersedes the waiting runs that were due earlier, except for reruns.
         job.RemoveWaiting(waiting => waiting.DueMs == run.DueMs || (waiting.DueMs < run.DueMs && !run.IsAdditional && waiting.Kind != JobRunKind.Rerun));
         job.Started.Add(start.DueUnixMs);
@@ -238,6 +244,9 @@ internal sealed partial class JobTable
         if (job.SkippedToMs - unixMs > MaxClockSkewMs)
             job.SkippedToMs = BeginningAt(unixMs, firstDueMs);
         long dueAfterMs = Math.Max(job.SkippedToMs, job.Started.LastUpTo(unixMs + MaxClockSkewMs));
+        long horizonMs = unixMs + MaxClockSkewMs;
+        if (context.Level >= FeatureLevels.JobDueTimeLedger && job.Ledger.AlignWithClock(horizonMs, job.Started.LastUpTo(horizonMs), dueAfterMs))
+            NoteChange(job, context);
         if (dueAfterMs == job.DueAfterMs)
             return;
         if (dueAfterMs < job.DueAfterMs)
@@ -246,11 +255,11 @@ internal sealed partial class JobTable
         NoteChange(job, context);
     }
 
-    /// <summary>Sets <c>DueAfterMs</c>, and drops the replaced schedules that no longer have a run to start.</summary>
+    /// <summary>Sets <c>DueAfterMs</c>, and drops the replaced schedules whose due times are all settled.</summary>
     private void SetDueAfter(Job job, long dueAfterMs)
     {
         job.DueAfterMs = dueAfterMs;
-        if (job.Earlier.RemoveAll(earlier => earlier.UntilMs <= dueAfterMs) > 0)
+        if (job.Earlier.RemoveAll(earlier => earlier.UntilMs <= job.SettledMs) > 0)
             size.Count(job);
     }
 

@@ -76,6 +76,26 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         return StoredCommandResult.Done(job.Version);
     }
 
+    /// <summary>Records skipped due times and a queued run. Repeating a report changes nothing.</summary>
+    public StoredCommandResult Report(PutJob put, in EntryApplyContext context)
+    {
+        if (Find(put.Name) is not { } job)
+            return StoredCommandResult.Rejected(ErrorCode.JobNotFound);
+        AlignWithClock(job, put.AsOfUnixMs, firstDueMs: 0, context);
+        if (put.Report.ScheduleVersion != job.Version || job.DueAfterMs == 0)
+            return StoredCommandResult.Rejected(ErrorCode.ScheduleReplaced);
+        int recorded = job.Ledger.IsStale(put.Report) ? 0 : job.Ledger.Record(put.Report, put.AsOfUnixMs);
+        long queuedMs = put.Report.QueuedDueUnixMs, horizonMs = put.AsOfUnixMs + MaxClockSkewMs;
+        // Instances whose clocks differ must not keep replacing each other's queued run.
+        bool isQueued = queuedMs > job.DueAfterMs && queuedMs <= horizonMs && (queuedMs > job.Ledger.QueuedMs || job.Ledger.QueuedMs > horizonMs);
+        if (isQueued)
+            job.Ledger.QueuedMs = queuedMs;
+        if (isQueued || recorded > 0)
+            NoteChange(job, context);
+        size.Count(job);
+        return StoredCommandResult.Done(recorded);
+    }
+
     /// <summary>Ends a session's registration for one job, if it has one. A run in progress continues.</summary>
     public StoredCommandResult Unregister(Session session, string name, in EntryApplyContext context)
     {
@@ -202,7 +222,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     {
         ulong before = job.ScheduleHash;
         bool isFirst = job.Version == 0;
-        if (!isFirst && context.Level >= FeatureLevels.JobReruns && put.AsOfUnixMs > Math.Max(job.DueAfterMs, job.ScheduleSinceMs))
+        if (!isFirst && context.Level >= FeatureLevels.JobReruns && put.AsOfUnixMs > Math.Max(job.SettledMs, job.ScheduleSinceMs))
             job.Earlier.Add(new PreviousJobSchedule(job.Schedule, job.ScheduleSinceMs, put.AsOfUnixMs));
         if (job.Earlier.Count > RetainedSchedules)
             job.Earlier.RemoveAt(0);

@@ -28,7 +28,7 @@ internal static class ManualRunQueue
             dueMs = job.Started.FirstFree(dueMs + 1);
         JobRunKind kind = change.KeepRetry && context.Level >= FeatureLevels.JobReruns ? JobRunKind.Extra : JobRunKind.Manual;
         if (kind == JobRunKind.Manual)
-            job.Waiting = null;
+            job.DropWaiting(SkipReason.Missed);
         job.AddWaiting(new WaitingJobRun(new JobRunAttempt(dueMs, Attempt: 1, kind), context.LogTimeUs));
     }
 

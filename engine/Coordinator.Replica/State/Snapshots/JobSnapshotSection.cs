@@ -20,6 +20,8 @@ internal static class JobSnapshotSection
             Write(job, writer);
             if (state.FeatureLevel >= FeatureLevels.JobReruns)
                 WriteMissedRuns(job, writer);
+            if (state.FeatureLevel >= FeatureLevels.JobDueTimeLedger)
+                Write(job.Ledger, writer);
         }
         List<(long Session, SessionJobEntry Job)> lost = [];
         foreach (Session session in state.Sessions.ById.All())
@@ -46,6 +48,8 @@ internal static class JobSnapshotSection
             ReadFollowers(state, reader, job);
             if (state.FeatureLevel >= FeatureLevels.JobReruns)
                 ReadMissedRuns(state, reader, job);
+            if (state.FeatureLevel >= FeatureLevels.JobDueTimeLedger)
+                ReadLedger(reader, job.Ledger);
             state.Jobs.Restore(job);
         }
         ReadLost(state, reader);
@@ -127,6 +131,21 @@ internal static class JobSnapshotSection
         }
     }
 
+    private static void Write(DueTimeLedger ledger, SnapshotWriter writer)
+    {
+        writer.Int64(ledger.LatestMs);
+        writer.Int64(ledger.AccountedMs);
+        writer.Int64(ledger.QueuedMs);
+        writer.Int32(ledger.Skipped.Count);
+        foreach (SkippedRange range in ledger.Skipped)
+        {
+            writer.Int64(range.FirstMs);
+            writer.Int64(range.LastMs);
+            writer.Int64(range.Count);
+            writer.Byte((byte)range.Reason);
+        }
+    }
+
     private static void Write(JobRunAttempt due, SnapshotWriter writer)
     {
         writer.Int64(due.DueMs);
@@ -204,6 +223,24 @@ internal static class JobSnapshotSection
                 StateSnapshotSerializer.ReadLabel(reader, "an earlier schedule"),
                 ReadTime(reader, "the time at which an earlier schedule was set"),
                 ReadTime(reader, "the time at which a schedule was replaced")));
+        }
+    }
+
+    private static void ReadLedger(SnapshotReader reader, DueTimeLedger ledger)
+    {
+        ledger.LatestMs = ReadTime(reader, "a job's latest recorded due time");
+        ledger.AccountedMs = ReadTime(reader, "the time up to which a job's due times are recorded");
+        ledger.QueuedMs = ReadTime(reader, "a job's queued due time");
+        int count = reader.Count("a job's number of skipped ranges", DueTimeLedger.RetainedRanges);
+        for (int i = 0; i < count; i++)
+        {
+            var range = new SkippedRange(
+                ReadTime(reader, "the first skipped due time"),
+                ReadTime(reader, "the last skipped due time"),
+                reader.Int64("a number of skipped runs", 1, long.MaxValue),
+                (SkipReason)reader.Byte("the reason for skipped runs"));
+            reader.Require(Enum.IsDefined(range.Reason), $"runs were skipped for the unknown reason {(int)range.Reason}.");
+            ledger.Skipped.Add(range);
         }
     }
 

@@ -26,6 +26,30 @@ export const jobView = ({ parts: [name], refresh }) => ({
 
 const origin = run => (run.rerun ? ' (rerun)' : run.askedFor && ' (manual)');
 
+const skipReasons = {
+  missed: 'No instance could start the job in time.',
+  overlap: 'Another run was in progress.',
+  paused: 'The job was paused.',
+  concurrencyLimit: 'The instances had reached MaxConcurrentRuns.',
+  dataLoss: 'The cluster lost data, and the job might already have run.',
+  clockChange: "The cluster's clock was set back, and the job might already have run.",
+};
+
+const skippedRuns = ranges =>
+  h(
+    'section',
+    null,
+    h('h2', null, 'Skipped runs'),
+    table(
+      'Skipped runs',
+      ['From', 'To', '#Runs', 'Reason'],
+      ranges.map((range, i) => ({
+        key: i,
+        cells: [when(range.firstDueAt), when(range.lastDueAt), `${range.count}`, skipReasons[range.reason] ?? range.reason],
+      })),
+    ),
+  );
+
 const shown = (job, refresh) => [
   h(
     'div',
@@ -61,6 +85,7 @@ const shown = (job, refresh) => [
       'The job has not run yet.',
     ),
   ),
+  job.skipped && skippedRuns(job.skipped),
   h(
     'section',
     null,

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Coordinator.Contracts;
 
 namespace Coordinator.Server.Http;
@@ -8,7 +9,7 @@ namespace Coordinator.Server.Http;
 internal sealed record JobJson(
     string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,
     decimal? LastSuccessAgoSeconds, JobRunJson? Run, JobRunJson? Pending, IEnumerable<JobRunJson> Runs, int InstanceCount, IEnumerable<string> Instances,
-    bool Followed, bool Once, IEnumerable<JobRunJson>? AlsoPending)
+    bool Followed, bool Once, IEnumerable<JobRunJson>? AlsoPending, IEnumerable<SkippedRunsJson>? Skipped)
 {
     public static readonly IReadOnlyDictionary<string, RunOutcome> Outcomes = new Dictionary<string, RunOutcome>
     {
@@ -26,7 +27,8 @@ internal sealed record JobJson(
         Run: job.Run is { } run ? Started(run) with { RunningSeconds = JsonValueFormatter.Seconds(run.StartedAgoUs) } : null,
         Pending: job.Pending is { } pending ? Waiting(pending) : null,
         job.Runs.Select(Ended), job.InstanceCount, job.Instances, job.Followed, job.Once,
-        AlsoPending: job.AlsoPending.Count > 0 ? job.AlsoPending.Select(Waiting) : null);
+        AlsoPending: job.AlsoPending.Count > 0 ? job.AlsoPending.Select(Waiting) : null,
+        Skipped: job.Skipped.Count > 0 ? job.Skipped.Select(SkippedRunsJson.Of) : null);
 
     private static JobRunJson Waiting(PendingRun pending) => Attempt(pending.DueUnixMs, pending.Attempt, pending.Failures, pending.AskedFor) with
     {
@@ -60,3 +62,11 @@ internal sealed record JobRunJson(
     DateTimeOffset? DueAt, int Attempt, long? Failures, bool? AskedFor, decimal? WaitSeconds = null,
     long? Token = null, string? Instance = null, DateTimeOffset? StartedAt = null, decimal? RunningSeconds = null,
     DateTimeOffset? EndedAt = null, decimal? TookSeconds = null, string? Outcome = null, string? Message = null, bool? Rerun = null);
+
+/// <summary>Consecutive due times of a job that did not run.</summary>
+internal sealed record SkippedRunsJson(DateTimeOffset? FirstDueAt, DateTimeOffset? LastDueAt, long Count, string Reason)
+{
+    public static SkippedRunsJson Of(SkippedRuns range) => new(
+        JsonValueFormatter.Time(range.FirstDueUnixMs), JsonValueFormatter.Time(range.LastDueUnixMs), range.Count,
+        JsonNamingPolicy.CamelCase.ConvertName(range.Reason.ToString()));
+}

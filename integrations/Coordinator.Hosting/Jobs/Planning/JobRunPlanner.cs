@@ -20,7 +20,7 @@ internal static class JobRunPlanner
         // this instance.
         if (!job.IsInForce || job.IsRunning)
             return NextJobAction.None;
-        JobScheduleHistory timeline = new([.. job.Earlier, new SchedulePeriod(schedule, job.InForceSince, DateTimeOffset.MaxValue)]);
+        JobScheduleHistory timeline = TimelineOf(schedule, job);
         DateTimeOffset? due = job.IsPaused ? null : FindDue(timeline, rules, job, now);
         PendingJobAttempt[] waiting = [.. job.Waiting.Where(one => one.IsManual || !job.IsPaused)];
         // A pending run and a scheduled run can both be due. Normally the run with the later due time starts, and the
@@ -39,10 +39,13 @@ internal static class JobRunPlanner
         return at == DateTimeOffset.MaxValue ? NextJobAction.None : new NextJobAction(null, at, 0, next);
     }
 
+    public static JobScheduleHistory TimelineOf(JobSchedule schedule, ClusterJobState job) =>
+        new([.. job.Earlier, new SchedulePeriod(schedule, job.InForceSince, DateTimeOffset.MaxValue)]);
+
     /// <summary>
     /// Returns the due time of the scheduled run to start now, or <see langword="null"/> if there is none.
     /// </summary>
-    private static DateTimeOffset? FindDue(JobScheduleHistory timeline, JobPlanRules rules, ClusterJobState job, DateTimeOffset now)
+    public static DateTimeOffset? FindDue(JobScheduleHistory timeline, JobPlanRules rules, ClusterJobState job, DateTimeOffset now)
     {
         DateTimeOffset floor = Floor(rules, job);
         if (rules.OnMissedRuns == MissedRuns.RunAll)
@@ -50,7 +53,7 @@ internal static class JobRunPlanner
         DateTimeOffset? last = timeline.UpTo(now);
         if (last is null || last <= floor)
             return null;
-        return rules.OnMissedRuns == MissedRuns.Skip && now - Later(last.Value, job.FreeSince) > OnTime ? null : last;
+        return rules.OnMissedRuns == MissedRuns.Skip && !job.Queued.Contains(last.Value) && now - Later(last.Value, job.FreeSince) > OnTime ? null : last;
     }
 
     /// <summary>
@@ -111,6 +114,9 @@ internal sealed record ClusterJobState
     /// The time at which the last run ended, or <see langword="null"/> if it is unknown or there was no run.
     /// </summary>
     public DateTimeOffset? FreeSince { get; init; }
+
+    /// <summary>The due times that an instance found in time but had no slot for. They can start late.</summary>
+    public IReadOnlyList<DateTimeOffset> Queued { get; init; } = [];
 
     /// <summary>The pending retries, reruns and manually requested runs.</summary>
     public IReadOnlyList<PendingJobAttempt> Waiting { get; init; } = [];

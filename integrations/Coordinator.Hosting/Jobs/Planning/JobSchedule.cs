@@ -12,6 +12,7 @@ internal sealed class JobSchedule
 {
     public const string Examples = "\"0 2 * * *\" (at 02:00), \"*/5 * * * *\" (every five minutes), \"@hourly\", \"30s\" or \"@every 2h\"";
 
+    private const int MaxCounted = 100_000;
     private const string Manual = "@manual";
     private const string Every = "@every ";
 
@@ -75,6 +76,22 @@ internal sealed class JobSchedule
     /// Returns the last occurrence at or before <paramref name="time"/>, or <see langword="null"/> if there is none.
     /// </summary>
     public DateTimeOffset? UpTo(DateTimeOffset time) => _interval is { } interval ? Multiple(interval, time, 0) : _crons.Max(cron => Last(cron, time));
+
+    /// <summary>
+    /// Counts the occurrences after <paramref name="after"/>, up to and including <paramref name="until"/>. A cron
+    /// expression must be enumerated, so its count stops at <see cref="MaxCounted"/>.
+    /// </summary>
+    public long Count(DateTimeOffset after, DateTimeOffset until)
+    {
+        if (until <= after)
+            return 0;
+        if (_interval is { } interval)
+            return (Multiple(interval, until, 0) - Multiple(interval, after, 0)).Ticks / interval.Ticks;
+        int count = 0;
+        for (DateTimeOffset? next = After(after); next <= until && count < MaxCounted; next = After(next.Value))
+            count++;
+        return count;
+    }
 
     /// <summary>Converts a time to the schedule's time zone.</summary>
     public DateTimeOffset InZone(DateTimeOffset time) => TimeZoneInfo.ConvertTime(time, _zone);

@@ -20,6 +20,10 @@ internal sealed class JobScheduleHistory(IReadOnlyList<SchedulePeriod> periods)
     /// </summary>
     public DateTimeOffset? UpTo(DateTimeOffset time) => periods.Max(period =>
         period.Schedule.UpTo(time < period.Until ? time : period.Until) is { } last && last > period.Since ? last : (DateTimeOffset?)null);
+
+    /// <inheritdoc cref="JobSchedule.Count"/>
+    public long Count(DateTimeOffset after, DateTimeOffset until) =>
+        periods.Sum(period => period.Schedule.Count(after > period.Since ? after : period.Since, until < period.Until ? until : period.Until));
 }
 
 /// <summary>

@@ -57,6 +57,13 @@ internal sealed class LeaderClockOffset
         }
     }
 
+    /// <summary>Discards the estimate, because this instance's clock was set back.</summary>
+    public void Reset()
+    {
+        lock (_gate)
+            _ahead = TimeSpan.Zero;
+    }
+
     private TimeSpan AheadAt(DateTimeOffset own)
     {
         lock (_gate)
