@@ -38,14 +38,14 @@ internal sealed class DbCommandFenceInterceptor : DbCommandInterceptor
     }
 
     public override InterceptionResult<int> NonQueryExecuting(DbCommand command, CommandEventData eventData, InterceptionResult<int> result) =>
-        Completed(FenceAsync(command, eventData, result, CancellationToken.None));
+        Fence(command, eventData, result);
 
     public override InterceptionResult<object> ScalarExecuting(DbCommand command, CommandEventData eventData, InterceptionResult<object> result) =>
-        Completed(FenceAsync(command, eventData, result, CancellationToken.None));
+        Fence(command, eventData, result);
 
     public override InterceptionResult<DbDataReader> ReaderExecuting(
         DbCommand command, CommandEventData eventData, InterceptionResult<DbDataReader> result) =>
-        Completed(FenceAsync(command, eventData, result, CancellationToken.None));
+        Fence(command, eventData, result);
 
     public override ValueTask<InterceptionResult<int>> NonQueryExecutingAsync(
         DbCommand command, CommandEventData eventData, InterceptionResult<int> result, CancellationToken cancellationToken = default) =>
@@ -119,6 +119,13 @@ internal sealed class DbCommandFenceInterceptor : DbCommandInterceptor
         return routines.Count == 0 ? default : (await commands.QueryAsync(
             FenceSqlExecutor.Sql(Inspect, routines.ToArray(), SqlCommandTraits.EndsTransactionPattern, SqlCommandTraits.CallPattern),
             row => (row.GetBoolean(0), row.GetBoolean(1))).ConfigureAwait(false))[0];
+    }
+
+    private T Fence<T>(DbCommand command, CommandEventData eventData, T result)
+    {
+        if (_createdUnder.TryGetValue(command, out _))
+            SynchronousFenceCaller.Enter();
+        return Completed(FenceAsync(command, eventData, result, CancellationToken.None));
     }
 
     private async ValueTask<T> FenceAsync<T>(DbCommand command, CommandEventData eventData, T result, CancellationToken cancellationToken)

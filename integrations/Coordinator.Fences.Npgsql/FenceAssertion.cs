@@ -61,9 +61,12 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
         ExecuteAsync(new FenceSqlExecutor(connection, Timeout ?? connection.CommandTimeout, IsAsync: true, cancellationToken), transaction);
 
     /// <inheritdoc cref="ExecuteAsync(NpgsqlConnection, NpgsqlTransaction, CancellationToken)"/>
-    public void Execute(NpgsqlConnection connection, NpgsqlTransaction? transaction) =>
+    public void Execute(NpgsqlConnection connection, NpgsqlTransaction? transaction)
+    {
+        SynchronousFenceCaller.Enter();
         ExecuteAsync(new FenceSqlExecutor(connection, Timeout ?? connection.CommandTimeout, IsAsync: false, CancellationToken.None), transaction)
             .GetAwaiter().GetResult();
+    }
 
     /// <summary>Executes the assertion synchronously or asynchronously, as the commands specify.</summary>
     public async Task ExecuteAsync(FenceSqlExecutor commands, NpgsqlTransaction? transaction)

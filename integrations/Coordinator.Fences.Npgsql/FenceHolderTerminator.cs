@@ -71,6 +71,16 @@ internal static class FenceHolderTerminator
         return hasEnded;
     }
 
+    /// <summary>Returns whether a transaction holds one of the resources and will not be ended as older.</summary>
+    public static async Task<bool> IsCurrentHolderAsync(FenceSqlExecutor commands, string[] resources, long floor, string transactionId)
+    {
+        const string Holds = $"""
+            {HoldersSql}
+            SELECT EXISTS (SELECT FROM holders JOIN pg_locks USING (pid) WHERE token >= $2 AND transactionid::text = $3 AND mode = 'ExclusiveLock')
+            """;
+        return await commands.ScalarAsync(Sql(Holds, resources, floor, transactionId)).ConfigureAwait(false) is true;
+    }
+
     /// <summary>Creates the exception for a caller that has waited too long. The message names the blockers.</summary>
     /// <param name="denial">The reason why an older transaction could not be ended, if an attempt failed.</param>
     public static async Task<PostgresException> DescribeAsync(FenceSqlExecutor commands, string[] resources, long floor, TimeSpan waited, string? denial)
@@ -96,7 +106,8 @@ internal static class FenceHolderTerminator
             .ConfigureAwait(false);
         bool isCurrent = blockers.Count > 0 && blockers.TrueForAll(blocker => blocker.Token >= floor);
         string names = blockers.Count == 0 ? "another process" : string.Join(" or ", blockers.Select(blocker => blocker.Text));
-        string advice = isCurrent ? "That token is not older, so the transaction was not ended. Use one transaction at a time under a lock."
+        string advice = isCurrent ? "That token is not older, so the transaction was not ended. Use one transaction at a time under a lock. "
+                + "A second DbContext must share the open transaction through SetDbConnection and UseTransaction."
             : denial is null ? "If that process has lost the lock, end its transaction with pg_terminate_backend."
             : $"The transaction could not be ended ({denial}). Use the same role for all instances, or grant pg_signal_backend.";
         PostgresException blocked = new(

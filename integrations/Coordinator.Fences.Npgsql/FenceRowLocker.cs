@@ -20,9 +20,14 @@ internal sealed class FenceRowLocker(FenceSqlExecutor commands, string[] resourc
     /// <summary>The time that a former holder has to finish its transaction while a successor waits.</summary>
     private const int GraceMilliseconds = 5000;
 
+    /// <summary>The wait before checking whether a caller blocks itself. A commit might still be in progress.</summary>
+    private const int SelfCheckMilliseconds = 250;
+
     // The session's own limits in milliseconds, or null where it has none.
     private const string LockTimeout = "nullif(extract(epoch FROM current_setting('lock_timeout')::interval) * 1000, 0)";
     private const string StatementTimeout = "nullif(extract(epoch FROM current_setting('statement_timeout')::interval) * 1000, 0)";
+
+    private readonly SynchronousFenceCaller? _caller = commands.IsAsync ? null : SynchronousFenceCaller.Current;
 
     /// <summary>Asserts a token, and waits for the rows at most as long as the caller's timeouts allow.</summary>
     /// <exception cref="PostgresException">
@@ -34,6 +39,17 @@ internal sealed class FenceRowLocker(FenceSqlExecutor commands, string[] resourc
         double commandLimit = commands.Timeout == 0 ? double.PositiveInfinity : commands.Timeout * 1000.0;
         double wait = Math.Min(GraceMilliseconds, commandLimit / 2);
         string? denial = null;
+        if (_caller?.TransactionId is { } own)
+        {
+            if (await TryAssertAsync(token, SelfCheckMilliseconds).ConfigureAwait(false))
+                return;
+            await UndoAsync().ConfigureAwait(false);
+            if (await FenceHolderTerminator.IsCurrentHolderAsync(commands, resources, lowestHeld, own).ConfigureAwait(false))
+            {
+                await AssertOrThrowAsync(token, Stopwatch.GetElapsedTime(started), denial).ConfigureAwait(false);
+                return;
+            }
+        }
         while (!await TryAssertAsync(token, wait).ConfigureAwait(false))
         {
             await commands.RunAsync(Sql(Rollback)).ConfigureAwait(false);
@@ -55,16 +71,21 @@ internal sealed class FenceRowLocker(FenceSqlExecutor commands, string[] resourc
                 wait = Math.Min(wait, remaining);
                 continue;
             }
-            PostgresException blocked = await FenceHolderTerminator.DescribeAsync(commands, resources, lowestHeld, waited, denial).ConfigureAwait(false);
-            // If this last attempt fails, it aborts the transaction, so that the caller cannot write without the fence.
-            if (!await TryAssertAsync(token, 1).ConfigureAwait(false))
-                throw blocked;
+            await AssertOrThrowAsync(token, waited, denial).ConfigureAwait(false);
             return;
         }
     }
 
     /// <summary>Makes the transaction usable again after a rejected token, and unlocks the rows.</summary>
     public Task UndoAsync() => commands.RunAsync(Sql(Rollback), Sql(Release));
+
+    private async Task AssertOrThrowAsync(long token, TimeSpan waited, string? denial)
+    {
+        PostgresException blocked = await FenceHolderTerminator.DescribeAsync(commands, resources, lowestHeld, waited, denial).ConfigureAwait(false);
+        // If this last attempt fails, it aborts the transaction, so that the caller cannot write without the fence.
+        if (!await TryAssertAsync(token, 1).ConfigureAwait(false))
+            throw blocked;
+    }
 
     /// <returns><see langword="false"/> if another transaction kept a row locked for the whole wait.</returns>
     private async Task<bool> TryAssertAsync(long token, double waitMilliseconds)
@@ -74,7 +95,8 @@ internal sealed class FenceRowLocker(FenceSqlExecutor commands, string[] resourc
         string assertion = string.Create(CultureInfo.InvariantCulture, $"{token} {floor} {string.Join('\n', resources)}");
         try
         {
-            await commands.RunAsync(
+            NpgsqlBatchCommand[] batch =
+            [
                 Sql(Savepoint),
                 Sql(
                     $"""
@@ -92,7 +114,12 @@ internal sealed class FenceRowLocker(FenceSqlExecutor commands, string[] resourc
                 Sql(
                     "SELECT set_config('lock_timeout', current_setting('coordinator.lock_timeout'), true), set_config('coordinator.last_fence', $1, true)",
                     assertion),
-                Sql(Release)).ConfigureAwait(false);
+                Sql(Release),
+            ];
+            if (_caller is null)
+                await commands.RunAsync(batch).ConfigureAwait(false);
+            else
+                _caller.TransactionId = commands.RunAndReadLast([.. batch, Sql("SELECT pg_current_xact_id()::xid::text")]);
             return true;
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.LockNotAvailable)

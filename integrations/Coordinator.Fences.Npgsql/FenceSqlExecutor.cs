@@ -28,6 +28,18 @@ internal sealed record FenceSqlExecutor(NpgsqlConnection Connection, int Timeout
             batch.ExecuteNonQuery();
     }
 
+    /// <summary>Runs the commands synchronously in one round trip, and returns the first value of the last.</summary>
+    public string? RunAndReadLast(NpgsqlBatchCommand[] commands)
+    {
+        using NpgsqlBatch batch = CreateBatch(commands);
+        using NpgsqlDataReader reader = batch.ExecuteReader();
+        string? value;
+        do
+            value = reader.Read() && reader.GetDataTypeName(0) == "text" ? reader.GetString(0) : null;
+        while (reader.NextResult());
+        return value;
+    }
+
     /// <summary>Returns the first value of the first row, or <see langword="null"/> if there is no row.</summary>
     public async Task<object?> ScalarAsync(NpgsqlBatchCommand command)
     {
