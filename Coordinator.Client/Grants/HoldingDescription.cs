@@ -46,7 +46,11 @@ public sealed record HoldingDescription
         $"\"{Name}\" is {(Kind == HoldingKind.Election ? "led" : "held")} by {(Holders.Count == 0 ? "no one" : string.Join(", ", Holders))}"
             + $"{(HoldersLeftOut > 0 ? $" and {HoldersLeftOut} others" : "")}; "
         + (Delay > TimeSpan.Zero ? $"it is unavailable for another {DurationFormat.Of(Delay)} after its last holder; " : "")
-        + $"{Waiters.Count + WaitersLeftOut} {(Waiters.Count + WaitersLeftOut == 1 ? "request is" : "requests are")} waiting.";
+        + $"{Waiters.Count + WaitersLeftOut} {(Waiters.Count + WaitersLeftOut == 1 ? "request is" : "requests are")} waiting."
+        + (Kind == HoldingKind.Lease && Holders is [{ Remaining: { } left }]
+            ? $" Unless it is renewed, the lease expires after the cluster has run for another {DurationFormat.Of(left)}. "
+                + "Time during which no server or hosting instance runs does not count."
+            : "");
 
     internal static HoldingDescription Of(LockInfo info) => new()
     {

@@ -9,6 +9,22 @@ public sealed class SiloFaultTests
     private static readonly TimeSpan Failover = TimeSpan.FromSeconds(5);
 
     [Fact]
+    public async Task A_lease_outlasts_an_outage_and_the_exception_explains_why()
+    {
+        await using TestCluster cluster = new();
+        await using LeaseHandle held = await cluster.CreateClient().Leases.AcquireAsync("reports", "first", TimeSpan.FromSeconds(30), renews: false);
+        cluster.CrashAll();
+        await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
+        cluster.Restart();
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+
+        LockNotAcquiredException rejected = await Assert.ThrowsAsync<LockNotAcquiredException>(
+            () => cluster.CreateClient().Leases.AcquireAsync("reports", "second", TimeSpan.FromSeconds(30)));
+
+        Assert.EndsWith("Time during which no server or hosting instance runs does not count.", rejected.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Partitioned_leader_is_replaced_and_the_lock_stays_held()
     {
         await using TestCluster cluster = new();
