@@ -93,7 +93,8 @@ internal sealed class GroupClient : IAsyncDisposable
                 }
                 Task woken = call.WaitAsync();
                 Post(call, new ClientLoopInput(ClientLoopInputKind.Waits, call, Items: last is null ? 0 : 1, Bytes: last?.Bytes ?? 0));
-                await woken.ConfigureAwait(false);
+                using (_platform?.BeginClusterWait())
+                    await woken.ConfigureAwait(false);
             }
             while (call.HasItems);
             throw Problem(await call.Task.ConfigureAwait(false), cancellationToken)!;
@@ -134,6 +135,7 @@ internal sealed class GroupClient : IAsyncDisposable
         PendingCall call = new(operation) { IsFinishing = isFinishing };
         Loop.Post(new ClientLoopInput(ClientLoopInputKind.Submit, call));
         using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
+        using IDisposable? waiting = _platform?.BeginClusterWait();
         return await call.Task.ConfigureAwait(false);
     }
 

@@ -33,6 +33,15 @@ internal interface ISimulatedClientPlatform
     /// <summary>Decrements the count of pending work that <see cref="Begin"/> incremented.</summary>
     void End();
 
+    /// <summary>
+    /// Marks the calling flow as application work that skipped time waits for, until the result is disposed.
+    /// </summary>
+    /// <param name="description">Identifies the work, as the subject of a sentence.</param>
+    IDisposable BeginWork(string description);
+
+    /// <summary>Records that the calling flow's work awaits the cluster until the result is disposed.</summary>
+    IDisposable? BeginClusterWait();
+
     void Started(ClientLoop loop);
 
     void Ended(ClientLoop loop);

@@ -57,6 +57,12 @@ internal sealed class PartitionMember
     /// <inheritdoc cref="PartitionSet.OfNames"/>
     public void SetNames(IEnumerable<string> names) => Set(PartitionSet.OfNames(_service, names));
 
+    /// <inheritdoc cref="PartitionOwnershipStateMachine.Started"/>
+    public void Started(string partition) => Input(_ => _machine.Owner.Started(partition));
+
+    /// <inheritdoc cref="PartitionMemberStateMachine.EndHandover"/>
+    public void EndHandover() => Input(_ => _machine.EndHandover());
+
     /// <summary>
     /// Runs the member until the token is canceled or the client is disposed, and then hands over. The task completes
     /// after all work has returned, so the caller must limit its wait if work can ignore cancellation.
@@ -71,10 +77,20 @@ internal sealed class PartitionMember
             _ => Input(_ => _timerDue = TimeSpan.MaxValue), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         (_timer, _stopping) = (timer, stopping.Token);
         using CancellationTokenRegistration exit = exitToken.UnsafeRegister(_ => Input(_ => _machine.Exit()), null);
-        Task watch = WatchAsync(stopping.Token);
-        await Task.WhenAny(watch, _stopped.Task).ConfigureAwait(false);
-        Input(_ => _machine.Stop());
+        // The watch continues during the handover, which ends early if the other members leave too.
+        using CancellationTokenSource watching = new();
+        Task watch = WatchAsync(watching.Token);
+        await ((Task)Task.WhenAny(watch, _stopped.Task)).WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Input(_ =>
+        {
+            // The registration above might not have run yet.
+            if (exitToken.IsCancellationRequested)
+                _machine.Exit();
+            _machine.Stop();
+        });
         await stopping.CancelAsync().ConfigureAwait(false);
+        await _stopped.Task.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await watching.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(watch, _stopped.Task).ConfigureAwait(false);
         if (_machine.HasLeftChanges)
             await WriteAsync(new PartitionMemberAction.WriteMember(_machine.ChangesKey, null)).ConfigureAwait(false);
@@ -155,6 +171,9 @@ internal sealed class PartitionMember
             case PartitionMemberAction.Release release when _owned.Remove(release.Partition, out Owned? owned):
                 Start(() => ReleaseAsync(owned, release.Reason));
                 break;
+            case PartitionMemberAction.ReadAwaited:
+                Start(ReadAwaitedAsync);
+                break;
             case PartitionMemberAction.ReportOverdue overdue:
                 Start(() => Task.Run(() => _observer(new PartitionMemberEvent.IgnoresCancellation(overdue.Partition))));
                 break;
@@ -211,6 +230,26 @@ internal sealed class PartitionMember
             Report(e);
         }
         Input(_ => _machine.Written(step, hasSucceeded));
+    }
+
+    private async Task ReadAwaitedAsync()
+    {
+        string prefix = PartitionedServiceKeyNames.PrefixOf(_service);
+        HashSet<string>? awaited = null;
+        try
+        {
+            Query query = new() { ListLocks = new ListLocks { Kind = HoldingKind.Lock, Prefix = prefix, Awaited = true, Limit = Limits.PageItemsMax } };
+            QueryAnswer page = await _groups.ReadAsync(query, GroupRoutingKey.OfPrefix(prefix), CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            // An older server lists all locks.
+            if (page.Locks.All(held => held.Waiters.Count + held.WaitersLeftOut > 0))
+                awaited = [.. page.Locks.Select(held => held.Name[prefix.Length..])];
+        }
+        catch (Exception e) when (IsRequestFailure(e))
+        {
+            Report(e);
+        }
+        Input(now => _machine.Owner.Handovers.Observed(awaited, now));
     }
 
     private async Task AcquireAsync(string partition)

@@ -15,6 +15,9 @@ internal abstract record PartitionMemberAction
     /// <summary>Starts the work. Ends with <c>Ended</c>.</summary>
     public sealed record Run(string Partition, bool IsFirst) : PartitionMemberAction;
 
+    /// <summary>Reads which locks of the service have a waiter. Ends with <c>Observed</c>.</summary>
+    public sealed record ReadAwaited : PartitionMemberAction;
+
     public sealed record Cancel(string Partition) : PartitionMemberAction;
 
     /// <summary>Releases the lock. The reason is null if the work never started. Ends with <c>Released</c>.</summary>

@@ -21,6 +21,12 @@ internal sealed record PartitionMemberSettings
     /// <summary>The position among the application's partitioned services, or -1 for its only service.</summary>
     public int ServiceIndex { get; init; } = -1;
 
+    /// <summary>
+    /// The longest time for which a leaving partition keeps running until its successor is ready. Unless the value is
+    /// zero, the host must report the start of each partition's work.
+    /// </summary>
+    public TimeSpan HandoverTimeout { get; init; }
+
     public TimeSpan LockDelay { get; init; }
 
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);

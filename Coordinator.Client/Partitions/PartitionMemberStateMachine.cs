@@ -34,7 +34,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     private PartitionSet? _written;
     private int _rank;
     private bool _isLoaded, _isChanged, _isRecordStale, _isWriting, _isSettled;
-    private bool _isStopping, _isExiting, _mightBeListed, _hasTriedToLeave;
+    private bool _isStopping, _isExiting, _mightBeListed, _hasTriedToLeave, _isOutOfTime;
     private TimeSpan _settlesAt, _proposedAt, _memberWriteAt, _planWriteAt;
 
     /// <summary>Until this time, partitions still await their first start, so one step is not limited.</summary>
@@ -129,6 +129,9 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     /// <summary>Reports that the session is about to end, which deletes the member's key without a retry.</summary>
     public void Exit() => _isExiting = true;
 
+    /// <summary>Reports that the member can no longer wait for successors when it stops.</summary>
+    public void EndHandover() => _isOutOfTime = true;
+
     public List<PartitionMemberAction> Advance(TimeSpan now)
     {
         List<PartitionMemberAction> steps = [];
@@ -143,6 +146,9 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
                 Replan(known, now);
             NextDue = _removed.NextDue < NextDue ? _removed.NextDue : NextDue;
         }
+        // Work that is disabled stops immediately, and so does work that no other member could take.
+        if (_isStopping && (_isOutOfTime || !_isExiting || _members.Count == (_members.ContainsKey(_key) ? 1 : 0)))
+            Owner.Handovers.Flush();
         Owner.Advance(now, steps);
         NextDue = Owner.NextDue < NextDue ? Owner.NextDue : NextDue;
         if (Owner.TakeFailingChanged())

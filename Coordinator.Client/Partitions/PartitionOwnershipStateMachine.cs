@@ -14,6 +14,9 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
     // Leaves most of the client's request window to the application.
     private const int MaxAcquires = 256;
 
+    // An acquire makes the previous owner stop, so a member requests only what a host can start within a second.
+    private const int MaxUnstarted = 128;
+
     private readonly Dictionary<string, Slot> _slots = [];
     private readonly Queue<Slot> _toAcquire = new();
     private readonly Queue<Slot> _toMove = new();
@@ -25,6 +28,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
     private readonly List<PartitionMemberAction> _steps = [];
     private readonly Queue<Slot> _toCancel = new();
     private readonly HashSet<ulong> _blocked = [];
+    private readonly HashSet<string> _unstarted = [];
     private bool _isBlockedChanged;
     private long _lastNumber;
     private int _acquires;
@@ -41,6 +45,8 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
         Releasing,
     }
 
+    public PartitionHandoverQueue Handovers { get; } = new(settings.HandoverTimeout);
+
     public IReadOnlySet<ulong> Failing => _failing.Ids;
 
     public IReadOnlySet<ulong> Unhealthy => _failing.Unhealthy;
@@ -56,7 +62,13 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
 
     public int Overdue { get; private set; }
 
-    public TimeSpan NextDue => _timers.Count > 0 && _timers.Min.At < _failing.NextDue ? _timers.Min.At : _failing.NextDue;
+    public TimeSpan NextDue => NextTimer < Handovers.NextDue ? NextTimer : Handovers.NextDue;
+
+    private bool IsPaced => settings.HandoverTimeout > TimeSpan.Zero;
+
+    private bool CanAcquire => IsPaced ? _acquires + _unstarted.Count < MaxUnstarted : _acquires < MaxAcquires;
+
+    private TimeSpan NextTimer => _timers.Count > 0 && _timers.Min.At < _failing.NextDue ? _timers.Min.At : _failing.NextDue;
 
     public bool Has(string partition) => _slots.TryGetValue(partition, out Slot? slot) && slot.Unwanted is null;
 
@@ -78,6 +90,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             Drop(slot, names.Contains(slot.Name) ? PartitionStopReason.Moved : PartitionStopReason.Removed);
         foreach (string name in share)
         {
+            Handovers.Remove(name);
             if (_slots.TryGetValue(name, out Slot? slot))
                 slot.Unwanted = null;
             else
@@ -103,6 +116,9 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
         else
             Release(slot, reason: null);
     }
+
+    /// <summary>Reports that the work has left the host's queue of starts.</summary>
+    public void Started(string partition) => _unstarted.Remove(partition);
 
     public void NotAcquired(string partition, bool hasFailed, TimeSpan now)
     {
@@ -139,6 +155,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
     public void Ended(string partition, bool hasFailed, TimeSpan now)
     {
         Slot slot = _slots[partition];
+        _unstarted.Remove(partition);
         if (slot.Phase == Phase.Canceling)
         {
             _isBlockedChanged |= _blocked.Remove(PartitionSet.IdOf(partition));
@@ -169,8 +186,13 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             _failing.Left(partition, now);
         if (_failing.NextDue <= now)
             _failing.Expire(_slots.Keys, now);
-        while (NextDue <= now)
+        while (NextTimer <= now)
             OnTimer(_timed[_timers.Min.Number], now);
+        foreach (string partition in Handovers.Advance(now, _steps))
+        {
+            if (_slots.GetValueOrDefault(partition) is { Unwanted: { } reason } leaving)
+                (reason == PartitionStopReason.Stopping ? _toCancel : _toMove).Enqueue(leaving);
+        }
         while (_toCancel.TryDequeue(out Slot? slot))
             Cancel(slot, PartitionStopReason.Stopping, now);
         while (_moving.Count < settings.MaxConcurrentMoves && _toMove.TryDequeue(out Slot? slot))
@@ -179,7 +201,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
                 _moving.Add(slot);
         }
         // Partitions that are still stopping count toward the maximum, unless they ignore their cancellation.
-        while (_acquires < MaxAcquires && Owned - Overdue + _acquires < settings.MaxPartitions && _toAcquire.TryDequeue(out Slot? slot))
+        while (CanAcquire && Owned - Overdue + _acquires < settings.MaxPartitions && _toAcquire.TryDequeue(out Slot? slot))
         {
             if (_slots.GetValueOrDefault(slot.Name) != slot)
                 continue;
@@ -223,13 +245,15 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
 
     private void Drop(Slot slot, PartitionStopReason reason)
     {
-        bool wasWanted = slot.Unwanted is null;
+        bool isStaying = Handovers.Remove(slot.Name) || slot.Unwanted is null;
         slot.Unwanted = reason;
         if (slot.Phase is Phase.Queued or Phase.AcquireDelay)
             Enqueue(slot);
+        else if (IsPaced && isStaying && reason != PartitionStopReason.Removed && slot.Phase == Phase.Running && !_unstarted.Contains(slot.Name))
+            Handovers.Add(slot.Name);
         else if (reason == PartitionStopReason.Stopping)
             _toCancel.Enqueue(slot);
-        else if (wasWanted)
+        else if (isStaying)
             _toMove.Enqueue(slot);
     }
 
@@ -249,6 +273,8 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
         (slot.Phase, slot.StartedAt) = (Phase.Running, now);
         // Earlier failures are forgotten after a long run. A partition without failures needs no timer.
         SetTimer(slot, slot.Failures > 0 ? now + settings.MaxRetryDelay : null);
+        if (IsPaced && isFirst)
+            _unstarted.Add(slot.Name);
         _steps.Add(new PartitionMemberAction.Run(slot.Name, isFirst));
     }
 
@@ -270,6 +296,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
     private void Release(Slot slot, PartitionStopReason? reason)
     {
         SetTimer(slot, null);
+        Handovers.Remove(slot.Name);
         Overdue -= slot.IsOverdue ? 1 : 0;
         (slot.Phase, slot.IsOverdue) = (Phase.Releasing, false);
         _steps.Add(new PartitionMemberAction.Release(slot.Name, reason));

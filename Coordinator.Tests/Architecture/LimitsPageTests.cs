@@ -66,6 +66,7 @@ public sealed class LimitsPageTests
         [nameof(JobTable.MaxJobs)] = ("Scheduled jobs", Number(JobTable.MaxJobs)),
         [nameof(JobTable.MaxFollowed)] = ("Jobs followed per session", Number(JobTable.MaxFollowed)),
         [nameof(JobTable.RetainedRuns)] = ("Past runs per job", Number(JobTable.RetainedRuns)),
+        [nameof(DueTimeLedger.RetainedRanges)] = ("Ranges of skipped runs per job", Number(DueTimeLedger.RetainedRanges)),
         [nameof(JobTable.RetainedSchedules)] = ("Replaced schedules per job", Number(JobTable.RetainedSchedules)),
         [nameof(ManualRunQueue.MaxReruns)] = ("Waiting reruns per job", Number(ManualRunQueue.MaxReruns)),
         [nameof(Limits.HoldMax) + " of a retry"] = ("Job retry delay", Time(Limits.HoldMax)),

@@ -252,6 +252,19 @@ public sealed class CronInvocationHandlerTests : IAsyncLifetime
         Assert.Equal(["one", "old"], _runs.Select(run => run.Machine));
     }
 
+    [Fact]
+    public async Task An_invocation_records_the_days_on_which_no_machine_ran_the_job()
+    {
+        CoordinatorClient machine = _cluster.CreateClient("one");
+        await CallAsync(machine, "@daily");
+        await _cluster.SkipAsync(TimeSpan.FromDays(3));
+        await CallAsync(machine, "@daily");
+
+        Assert.Equal(
+            new SkippedRunsDescription { First = Midnight.AddDays(1), Last = Midnight.AddDays(2), Count = 2, Reason = JobSkipReason.Missed },
+            Assert.Single((await machine.Jobs.GetAsync(Job))!.Skipped));
+    }
+
     /// <summary>Runs the crontab command and then disposes its client, as the coordctl process does on exit.</summary>
     private async Task<int> CallAndExitAsync(string machine, JobRunCommandOptions options)
     {

@@ -63,7 +63,7 @@ public sealed class TestingGuideTests
         Assert.Equal(365, runs.Count);
 
         TaskCompletionSource work = new();
-        nightly = _ => work.Task;
+        nightly = _ => Task.WhenAny(work.Task, Task.Delay(TimeSpan.FromDays(1), cluster.Time));
         await cluster.SkipAsync(TimeSpan.FromDays(1));
         await cluster.PauseHolderAsync(runs[^1], TimeSpan.FromMinutes(10));
         Assert.Equal(2, runs[^1].Attempt);

@@ -51,7 +51,7 @@ public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
             await shop.SaveChangesAsync();
             if (run.Attempt > 1)
                 return;
-            await goOn.Task;
+            await Task.WhenAny(goOn.Task, Task.Delay(TimeSpan.FromDays(1), cluster.Time));
             await using Shop made = await factory.CreateDbContextAsync();
             foreach (Shop late in new[] { shop, made })
             {

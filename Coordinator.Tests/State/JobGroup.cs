@@ -74,10 +74,11 @@ internal sealed class JobGroup(StateGroup group)
         Run = new StartRun { DueUnixMs = due, ScheduleVersion = version, AgainIfLost = again },
     };
 
-    public ApplyResult Start(long session, long due, long version = 0, bool again = false, string job = Job, long request = 0, long stamp = 0)
+    public ApplyResult Start(
+        long session, long due, long version = 0, bool again = false, string job = Job, long request = 0, long stamp = 0, DueTimeReport? report = null)
     {
         AcquireLock claim = Claim(due, version == 0 ? Info(job)?.ScheduleVersion ?? 1 : version, again, job);
-        claim.Run.AsOfUnixMs = NowMs;
+        (claim.Run.AsOfUnixMs, claim.Run.Report) = (NowMs, report);
         return Log.Acquire(session, claim, request, stamp);
     }
 
@@ -98,6 +99,9 @@ internal sealed class JobGroup(StateGroup group)
             result.RetryAfterUs = afterUs;
         return Log.Apply(new Command { SessionId = session, ReleaseLock = new ReleaseLock { Name = job, Result = result } }, stamp);
     }
+
+    public ApplyResult Report(long session, DueTimeReport report) =>
+        Log.Apply(new Command { SessionId = session, PutJob = new PutJob { Name = Job, Report = report, AsOfUnixMs = NowMs } });
 
     public ApplyResult Change(JobChange change, string job = Job) =>
         Log.Apply(new Command { ChangeJob = new ChangeJob { Name = job, Change = change, AsOfUnixMs = NowMs } });

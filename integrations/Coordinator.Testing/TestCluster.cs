@@ -102,6 +102,11 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     /// <remarks>
     /// Every application timer fires. No session expires during skipped time. Events that the cluster schedules itself,
     /// such as the retry of a job, are postponed. To test the loss of locks, use <see cref="AdvanceAsync"/>.
+    /// <para>
+    /// Before each step, the method waits until every job run and call of a partition source has finished, or awaits
+    /// simulated time or the cluster. If that takes longer than <see cref="TestClusterOptions.InactivityTimeout"/>, the
+    /// method names the job on the standard error stream and no longer waits for that run.
+    /// </para>
     /// </remarks>
     /// <param name="by">The time to skip.</param>
     /// <returns>A task that completes when the time has elapsed and all due work is done.</returns>

@@ -28,6 +28,52 @@ public sealed class JobLimitTests : JobTest
     }
 
     [Fact]
+    public async Task A_successor_starts_the_runs_that_were_queued_during_a_deployment()
+    {
+        Work.Do = (_, stopping) => Task.Delay(TimeSpan.FromSeconds(12), Cluster.Time, stopping);
+        JobInstance old = await StartManyAsync("old", jobs: 100, limit: 5);
+        await Cluster.SkipAsync(Hour + TimeSpan.FromSeconds(65));
+        Task stopped = old.StopAsync();
+        await Cluster.SkipAsync(TimeSpan.FromSeconds(10));
+        await stopped;
+        await old.DisposeAsync();
+        Assert.Equal(30, Work.Runs.Count);
+
+        await StartManyAsync("new", jobs: 100, limit: 5);
+        await Cluster.SkipAsync(10 * Minute);
+
+        Assert.Equal(100, Work.Runs.Count);
+        Assert.Distinct(Work.Runs.Select(run => run.Name));
+    }
+
+    [Fact]
+    public async Task Skipped_times_are_reported_as_ranges_with_their_reasons()
+    {
+        Work.Do = Work.UntilReportedAsync;
+        JobInstance one = await StartManyAsync("one", jobs: 2, limit: 1);
+        await Cluster.SkipAsync(3.5 * Hour);
+        Work.End();
+        await Cluster.AdvanceAsync(TimeSpan.Zero);
+        (string first, string second) = (Work.Runs[0].Name, Work.Runs[1].Name);
+        await one.Client.Jobs.PauseAsync(first);
+        await one.DisposeAsync();
+        await Cluster.SkipAsync(3 * Hour);
+        JobInstance two = await StartManyAsync("two", jobs: 2, limit: 1);
+        await two.Client.Jobs.ResumeAsync(first);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+
+        Assert.Equal([Range(4, 6, JobSkipReason.Paused), Range(2, 3, JobSkipReason.Overlap)], (await two.Client.Jobs.GetAsync(first))!.Skipped);
+        Assert.Equal([Range(4, 6, JobSkipReason.Missed), Range(1, 2, JobSkipReason.ConcurrencyLimit)], (await two.Client.Jobs.GetAsync(second))!.Skipped);
+        Assert.Equal(
+            $"Job \"{second}\" skipped the runs from 2026-03-02 04:00:00 +00:00 to 2026-03-02 06:00:00 +00:00 (3 in total), "
+                + "because no instance could start the job in time",
+            Assert.Single(two.Log.Lines, line => line is { Id: 4668, Level: LogLevel.Warning }).Text);
+
+        static SkippedRunsDescription Range(int from, int to, JobSkipReason reason) =>
+            new() { First = Midnight + (from * Hour), Last = Midnight + (to * Hour), Count = to - from + 1, Reason = reason };
+    }
+
+    [Fact]
     public async Task The_log_and_the_health_check_name_the_limit_when_a_short_wait_costs_a_run()
     {
         Work.Do = Work.UntilReportedAsync;

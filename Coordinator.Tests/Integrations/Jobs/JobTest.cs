@@ -26,7 +26,11 @@ public abstract class JobTest(TimeSpan? inactivityTimeout = null) : IAsyncLifeti
 
     private protected JobWork Work { get; } = new();
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public Task InitializeAsync()
+    {
+        Work.Time = Cluster.Time;
+        return Task.CompletedTask;
+    }
 
     public async Task DisposeAsync()
     {

@@ -20,15 +20,19 @@ internal sealed class JobWork
 
     public Func<JobRun, CancellationToken, Task> Do { get; set; } = (_, _) => Task.CompletedTask;
 
+    /// <summary>If set, each run has a timer on this clock, so that skipped time does not wait for its end.</summary>
+    public TimeProvider? Time { get; set; }
+
     public Task UntilReportedAsync(JobRun run, CancellationToken stopping) => _isTestOver.Task.WaitAsync(stopping);
 
     /// <summary>Completes all runs that are still waiting, so that shutdown does not wait for them.</summary>
     public void End() => _isTestOver.TrySetResult();
 
-    public Task BeginAsync(JobRun run, string instance, CancellationToken stopping)
+    public async Task BeginAsync(JobRun run, string instance, CancellationToken stopping)
     {
         _begun.Enqueue((run, instance));
-        return Do(run, stopping);
+        using ITimer? waiting = Time?.CreateTimer(_ => { }, null, TimeSpan.FromDays(40), Timeout.InfiniteTimeSpan);
+        await Do(run, stopping);
     }
 }
 

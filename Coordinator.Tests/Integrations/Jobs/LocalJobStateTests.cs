@@ -51,6 +51,23 @@ public sealed class LocalJobStateTests
     }
 
     [Fact]
+    public void A_corrected_clock_neither_blocks_the_job_nor_hides_that_it_is_overdue()
+    {
+        LocalJobState state = New();
+        JobRunInfo early = Run("7.01:00", began: "7.01:00", ended: "7.01:00");
+        state.Putting(At("01:00"));
+        state.Report(Reported("7.01:00", early), At("7.01:00"));
+        state.Occupied(At("7.01:00"), TimeSpan.FromSeconds(1));
+
+        Assert.True(state.NeedsRegistration(At("01:00:12")));
+        state.Putting(At("01:00:12"));
+        state.Report(Reported("01:00", early), At("01:00:12"));
+
+        Assert.Equal(At("02:00"), state.Next(At("02:00")).Due);
+        Assert.NotNull(state.FindProblem(At("03:00")));
+    }
+
+    [Fact]
     public void An_instance_registers_its_old_schedule_again_when_the_newer_schedule_is_no_longer_used()
     {
         LocalJobState state = New();

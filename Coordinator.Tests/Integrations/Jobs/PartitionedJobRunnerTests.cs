@@ -70,12 +70,13 @@ public sealed class PartitionedJobRunnerTests : JobTest
         {
             // The slow source returns an empty result when it is canceled.
             if (failure == "slow")
-                await Task.Delay(Timeout.Infinite, canceled).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(Hour, Cluster.Time, canceled).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (failure == "hangs")
+                await Task.WhenAny(hanging.Task, Task.Delay(24 * Hour, Cluster.Time, CancellationToken.None));
             return failure switch
             {
                 "throws" => throw new InvalidOperationException("The database is down."),
                 "null" => null!,
-                "hangs" => await hanging.Task,
                 _ => [],
             };
         };

@@ -70,6 +70,8 @@ internal static class StateQueries
             Start(state.Holdings.Of(list.Kind), list.Prefix, list.AfterName);
         while (resources.MoveNext() && resources.Key.StartsWith(list.Prefix, StringComparison.Ordinal))
         {
+            if (list.Awaited && resources.Current.Queue.First is null)
+                continue;
             LockInfo info = LockQueries.Describe(resources.Current, nowUs);
             if (!page.Takes(info.CalculateSize()))
             {

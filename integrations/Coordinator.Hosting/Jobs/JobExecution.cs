@@ -36,7 +36,8 @@ internal sealed class JobExecution(
         try
         {
             using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(_run.IsolatedLostToken, _run.ReleaseRequested, _stop.Token);
-            await using ITimer limit = time.CreateTimer(_ => OnTimeLimit(), null, Options.TimeLimit ?? Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            // The test kit recognizes a timeout by its state, and would otherwise assume that the job awaits it.
+            await using ITimer limit = time.CreateTimer(_ => OnTimeLimit(), _stop, Options.TimeLimit ?? Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             using CancellationTokenSource ended = new();
             Task watch = WatchJobAsync(ended.Token);
             try

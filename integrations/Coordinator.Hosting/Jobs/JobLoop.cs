@@ -271,6 +271,8 @@ internal sealed class JobLoop(
 
     private async Task RunAsync(GrantedJobRun start, IDisposable slot)
     {
+        using IDisposable? tracked = client.Platform?.BeginWork(
+            $"The run of job \"{state.Name}\" for {start.Run.ScheduledFor:u} with token {start.Run.FencingToken}");
         try
         {
             await execute(start);

@@ -37,7 +37,10 @@ internal sealed class PartitionedJobRunner
         (_cluster, _time) = (client.Jobs, time);
         PartitionNameStore store = new(client.Configuration, Name, PartitionedServiceKeyNames.JobSourceOf(Name), log);
         _source = new PartitionSourcePoller(
-            Name, source, store, MaxPartitions, name => ResourceName.Problem(name) ?? ResourceName.Problem(JobNameOf(name)), scopes, time, log);
+            Name, source, store, MaxPartitions, name => ResourceName.Problem(name) ?? ResourceName.Problem(JobNameOf(name)), scopes, time, log)
+        {
+            Platform = client.Platform,
+        };
     }
 
     public string Name => _template.Name;

@@ -1,4 +1,5 @@
 using System.Text;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -28,6 +29,9 @@ internal sealed class PartitionSourcePoller(
 
     /// <summary>The maximum total size of the names in UTF-8.</summary>
     public long MaxBytes { get; init; } = long.MaxValue;
+
+    /// <summary>The simulated environment if a test cluster runs the client.</summary>
+    public ISimulatedClientPlatform? Platform { get; init; }
 
     /// <summary>The problem with the latest call, or <see langword="null"/> if there was none.</summary>
     public string? Problem => _problem;
@@ -99,6 +103,7 @@ internal sealed class PartitionSourcePoller(
         _calls.RemoveAll(open => open.IsCompleted);
         if (_calls.Count >= MaxOpenCalls)
             return new(null, $"has not returned from {MaxOpenCalls} canceled calls. It is called again when one of them ends.");
+        using IDisposable? tracked = Platform?.BeginWork($"The partition source of \"{name}\"");
         CancellationTokenSource abandon = new();
         // A source that blocks its thread must not block the timeout.
         Task<string?[]> call = Task.Run(() => source.ReadAsync(scopes, abandon.Token), CancellationToken.None);

@@ -17,6 +17,8 @@ internal sealed class PartitionedServiceRunner<TService>(
     LeaderServiceStopSignal leaders, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
     where TService : PartitionedService
 {
+    private static readonly TimeSpan MaxHandover = TimeSpan.FromMinutes(2);
+
     private readonly Lock _gate = new();
     private readonly DatabaseConnectionGauge _connections = new();
     private readonly ThrottledPartitionLogger _partitionLog = new(state.Name, time, log);
@@ -34,7 +36,13 @@ internal sealed class PartitionedServiceRunner<TService>(
         _client = services.GetCoordinatorClient(Current.ClientKey);
         PartitionNameStore store = new(_client.Configuration, state.Name, PartitionedServiceKeyNames.SourceOf(state.Name), log);
         if (Current.PartitionSource is { } source)
-            state.Source = new(state.Name, source, store, PartitionSet.MaxCount, FindNameProblem, scopes, time, log) { MaxBytes = PartitionSet.MaxBytes };
+        {
+            state.Source = new(state.Name, source, store, PartitionSet.MaxCount, FindNameProblem, scopes, time, log)
+            {
+                MaxBytes = PartitionSet.MaxBytes,
+                Platform = _client.Platform,
+            };
+        }
         return Task.CompletedTask;
     }
 
@@ -50,6 +58,7 @@ internal sealed class PartitionedServiceRunner<TService>(
     {
         leaders.Begin();
         await StopAsync(cancellationToken);
+        EndHandovers();
         if (state.Owned is > 0 and int owned)
             PartitionLog.OutlastsHost(log, state.Name, owned);
     }
@@ -58,6 +67,7 @@ internal sealed class PartitionedServiceRunner<TService>(
 
     public override void Dispose()
     {
+        EndHandovers();
         _reloads?.Dispose();
         _connections.Dispose();
         base.Dispose();
@@ -81,7 +91,7 @@ internal sealed class PartitionedServiceRunner<TService>(
                 using CancellationTokenSource allowed = CancellationTokenSource.CreateLinkedTokenSource(stopping.Token, disabled);
                 // The next member does not wait for this one, so that a partition that ignores its cancellation blocks
                 // only itself.
-                PartitionMember member = new(_client!, state.Name, Current.Settings with { ServiceIndex = index }, WorkAsync, Report);
+                PartitionMember member = CreateMember(index);
                 state.Members[member] = allowed.Token;
                 members.Add(RunAsync(member, allowed.Token, stopping.Token));
                 Task names = SupplyNamesAsync(member, allowed.Token);
@@ -98,6 +108,24 @@ internal sealed class PartitionedServiceRunner<TService>(
             // The host is stopping.
         }
         await Task.WhenAll(members);
+    }
+
+    private PartitionMember CreateMember(int index)
+    {
+        // The last third of the shutdown timeout remains for stopping the work and the host's other services.
+        TimeSpan shutdown = services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
+        TimeSpan timeout = shutdown < TimeSpan.Zero || shutdown / 3 * 2 > MaxHandover ? MaxHandover : shutdown / 3 * 2;
+        // A test can await the host's stop without advancing simulated time, so a handover must not need that time.
+        bool isRealTime = _client!.Locks.Groups.Clock.Time == TimeProvider.System;
+        PartitionMemberSettings settings = Current.Settings with { ServiceIndex = index, HandoverTimeout = isRealTime ? timeout : TimeSpan.Zero };
+        PartitionMember? member = null;
+        return member = new(_client, state.Name, settings, (partition, stopping) => WorkAsync(member!, partition, stopping), Report);
+    }
+
+    private void EndHandovers()
+    {
+        foreach (PartitionMember member in state.Members.Keys)
+            member.EndHandover();
     }
 
     private async Task RunAsync(PartitionMember member, CancellationToken allowed, CancellationToken stopping)
@@ -147,16 +175,17 @@ internal sealed class PartitionedServiceRunner<TService>(
     private string? FindNameProblem(string partition) =>
         ResourceName.Problem(partition) ?? ResourceName.Problem(PartitionedServiceKeyNames.LockOf(state.Name, partition));
 
-    private Task WorkAsync(PartitionHandle partition, CancellationToken stopping)
+    private Task WorkAsync(PartitionMember member, PartitionHandle partition, CancellationToken stopping)
     {
         TimeProvider clock = _client!.Locks.Groups.Clock.Time;
         // Simulated time does not wait for real connections, which can belong to other tests.
         Func<int> countConnections = clock == TimeProvider.System ? _connections.Read : () => 0;
-        return work.PartitionStarts.RunAsync(state.Name, () => RunPartitionAsync(partition, stopping), countConnections, clock, stopping);
+        return work.PartitionStarts.RunAsync(state.Name, () => RunPartitionAsync(member, partition, stopping), countConnections, clock, stopping);
     }
 
-    private async Task RunPartitionAsync(PartitionHandle partition, CancellationToken stopping)
+    private async Task RunPartitionAsync(PartitionMember member, PartitionHandle partition, CancellationToken stopping)
     {
+        member.Started(partition.Name);
         // Safety rule 31: the lock can be lost during the wait for the start.
         partition.ThrowIfLost();
         using BackgroundWorkExecution execution = new("partition", state.Name, partition.Name, partition, _partitionLog);

@@ -74,7 +74,7 @@ ISimulatedClientPlatform
         SimulatedClientTimer timer = new(this, isClients, () => callback(state));
         timer.Begin(isClients
             ? time.CreateClientTimer(timer.Fire)
-            : time.CreateTimer(_ => timer.Fire(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan));
+            : time.CreateTimer(_ => timer.Fire(), state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan));
         timer.Change(dueTime, period);
         return timer;
     }
@@ -214,6 +214,19 @@ ISimulatedClientPlatform
             ThreadPool.UnsafeQueueUserWorkItem(static loops => Array.ForEach(loops, loop => loop.Key.StopWaiting(loop.Value)), waiting, preferLocal: false);
         activity.End();
     }
+
+    public IDisposable BeginWork(string description)
+    {
+        // The threads that continue the work after its I/O must count as the test's, even in a shared host.
+        activity.Enter();
+        return time.Work.Begin(description, () =>
+        {
+            lock (_gate)
+                return _pausedAt is not null;
+        });
+    }
+
+    public IDisposable? BeginClusterWait() => ApplicationWorkTracker.BeginWait();
 
     public void Started(ClientLoop loop)
     {

@@ -84,7 +84,7 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
     /// Advances time like <see cref="AdvanceAsync"/>, but skips the gaps between the application's timers. Application
     /// code observes the skipped time, and the cluster does not.
     /// </summary>
-    public Task SkipAsync(TimeSpan by) => RunAsync(settle => Skip(by, settle));
+    public Task SkipAsync(TimeSpan by) => RunAsync(settle => Skip(by, () => time.Work.WaitUntilIdle(settle, _runningTimeout)));
 
     /// <summary>
     /// Runs the actions in order without advancing simulated time. After each action, it waits until the work that the

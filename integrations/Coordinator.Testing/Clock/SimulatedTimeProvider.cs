@@ -16,6 +16,9 @@ internal sealed class SimulatedTimeProvider(DateTimeOffset start, TestActivityTr
     /// <summary>The total time that has been skipped, which the cluster and its clients did not observe.</summary>
     public TimeSpan Skipped => new(Interlocked.Read(ref _skippedTicks));
 
+    /// <summary>The work that skipped time waits for.</summary>
+    public ApplicationWorkTracker Work { get; } = new();
+
     /// <summary>Returns the due time of the next timer, or <see langword="null"/> if no timer is pending.</summary>
     /// <param name="isApplications">Whether to ignore the timers of the cluster and its clients.</param>
     public DateTimeOffset? NextDue(bool isApplications = false)
@@ -61,10 +64,16 @@ internal sealed class SimulatedTimeProvider(DateTimeOffset start, TestActivityTr
     public ITimer CreateQuietTimer(Action callback) =>
         CreateTimer(_ => callback(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan, isClusters: true, () => { });
 
+    /// <summary>
+    /// Returns whether a timer's state identifies it as the timeout of a cancellation token or of <c>WaitAsync</c>,
+    /// whose task is generic unlike that of <c>Task.Delay</c>. Code with such a timer is waiting for something else.
+    /// </summary>
+    private static bool IsTimeout(object? state) => state is CancellationTokenSource || (state is Task && state.GetType().IsGenericType);
+
     private TestTimer CreateTimer(
         TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period, bool isClusters, Action reported)
     {
-        TestTimer timer = new(this, isClusters, reported);
+        TestTimer timer = new(this, isClusters, isAwaited: !isClusters && !IsTimeout(state), reported);
         timer.Begin(base.CreateTimer(_ => timer.Fire(callback, state), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan));
         lock (_gate)
             _timers.Add(timer);
@@ -72,10 +81,11 @@ internal sealed class SimulatedTimeProvider(DateTimeOffset start, TestActivityTr
         return timer;
     }
 
-    private sealed class TestTimer(SimulatedTimeProvider time, bool isClusters, Action reported) : ITimer
+    private sealed class TestTimer(SimulatedTimeProvider time, bool isClusters, bool isAwaited, Action reported) : ITimer
     {
         private ITimer _inner = null!;
         private TimeSpan _period;
+        private IDisposable? _wait;
 
         public DateTimeOffset DueAt { get; private set; } = DateTimeOffset.MaxValue;
 
@@ -87,6 +97,8 @@ internal sealed class SimulatedTimeProvider(DateTimeOffset start, TestActivityTr
         {
             lock (time._gate)
                 DueAt = _period > TimeSpan.Zero ? DueAt + _period : DateTimeOffset.MaxValue;
+            if (_period <= TimeSpan.Zero)
+                SetWait(null);
             reported();
             callback(state);
         }
@@ -98,6 +110,7 @@ internal sealed class SimulatedTimeProvider(DateTimeOffset start, TestActivityTr
                 _period = period;
                 DueAt = dueTime < TimeSpan.Zero ? DateTimeOffset.MaxValue : time.GetUtcNow() + dueTime;
             }
+            SetWait(isAwaited && dueTime >= TimeSpan.Zero ? ApplicationWorkTracker.BeginWait() : null);
             return _inner.Change(dueTime, period);
         }
 
@@ -119,6 +132,7 @@ internal sealed class SimulatedTimeProvider(DateTimeOffset start, TestActivityTr
         {
             lock (time._gate)
                 time._timers.Remove(this);
+            SetWait(null);
             _inner.Dispose();
         }
 
@@ -127,5 +141,7 @@ internal sealed class SimulatedTimeProvider(DateTimeOffset start, TestActivityTr
             Dispose();
             return ValueTask.CompletedTask;
         }
+
+        private void SetWait(IDisposable? wait) => Interlocked.Exchange(ref _wait, wait)?.Dispose();
     }
 }

@@ -46,9 +46,22 @@ internal sealed class DueTimeLedger
         long beforeMs = AccountedMs;
         AccountedMs = LatestMs <= horizonMs ? LatestMs
             : Skipped.FindLast(range => range.FirstMs <= horizonMs) is not { } last ? dueAfterMs
-            : Math.Max(startedMs, last.LastMs > horizonMs ? last.FirstMs - 1 : last.LastMs);
+            : last.LastMs > horizonMs ? last.FirstMs - 1
+            : Math.Max(startedMs, last.LastMs);
         return AccountedMs != beforeMs;
     }
+
+    /// <summary>Discards the records of future due times, because a new schedule applies to that period.</summary>
+    public void DiscardAfter(long unixMs)
+    {
+        if (LatestMs <= unixMs)
+            return;
+        AccountedMs = Math.Max(1, Math.Min(AccountedMs, FindSpanning(unixMs)?.FirstMs - 1 ?? unixMs));
+        AdvanceTo(AccountedMs);
+    }
+
+    /// <summary>Returns the range that has due times both up to and after a time, if there is one.</summary>
+    public SkippedRange? FindSpanning(long unixMs) => Skipped.Find(range => range.FirstMs <= unixMs && unixMs < range.LastMs);
 
     /// <summary>Returns whether a report would leave a gap or count a due time twice.</summary>
     public bool IsStale(DueTimeReport report) =>

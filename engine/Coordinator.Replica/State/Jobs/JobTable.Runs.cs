@@ -259,7 +259,8 @@ internal sealed partial class JobTable
     private void SetDueAfter(Job job, long dueAfterMs)
     {
         job.DueAfterMs = dueAfterMs;
-        if (job.Earlier.RemoveAll(earlier => earlier.UntilMs <= job.SettledMs) > 0)
+        // A clock correction can reopen a skipped range, which must then be computed again from its schedules.
+        if (job.Earlier.RemoveAll(earlier => earlier.UntilMs <= job.SettledMs && job.Ledger.FindSpanning(earlier.UntilMs) is null) > 0)
             size.Count(job);
     }
 

@@ -222,6 +222,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     {
         ulong before = job.ScheduleHash;
         bool isFirst = job.Version == 0;
+        job.Ledger.DiscardAfter(put.AsOfUnixMs);
         if (!isFirst && context.Level >= FeatureLevels.JobReruns && put.AsOfUnixMs > Math.Max(job.SettledMs, job.ScheduleSinceMs))
             job.Earlier.Add(new PreviousJobSchedule(job.Schedule, job.ScheduleSinceMs, put.AsOfUnixMs));
         if (job.Earlier.Count > RetainedSchedules)
