@@ -5,6 +5,7 @@ using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
+using Npgsql;
 
 namespace Coordinator.Grains;
 
@@ -36,6 +37,8 @@ internal sealed partial class PeerDatabaseBootstrapper
         if (locations.IsShared)
             return null;
         StoredSilo stored = await ClaimAsync(location, database, cancellationToken);
+        if (stored.SiloId != location)
+            throw new GroupStartException(DescribeMisnamed(location, stored));
         return stored.Bootstrap is not null ? null : new ClusterJoinRecord(
             new Guid(_bootstrap!.ClusterId.Span), options.Groups, stored with { Bootstrap = _bootstrap.ToByteArray() });
     }
@@ -104,9 +107,14 @@ internal sealed partial class PeerDatabaseBootstrapper
             // Rethrow configuration errors immediately. An unreachable database is retried later instead.
             foreach (Task<StoredSilo> failed in ended.Where(claim => claim.Exception?.InnerException is GroupStartException))
                 await failed;
-            List<StoredSilo> stored = [.. ended.Where(claim => claim.IsCompletedSuccessfully).Select(claim => claim.Result)];
-            if (stored.Count == claims.Length || stored.Any(one => one.Bootstrap is not null))
+            Claim[] read = [.. claims.Where(claim => ended.Contains(claim.Stored) && claim.Stored.IsCompletedSuccessfully)];
+            Claim[] misnamed = [.. read.Where(claim => claim.Stored.Result.SiloId != claim.Place)];
+            List<StoredSilo> stored = [.. read.Except(misnamed).Select(claim => claim.Stored.Result)];
+            // A clone of another database counts as unavailable, if a majority shows that the other names are correct.
+            if (stored.Count == claims.Length || stored.Count(one => one.Bootstrap is not null) > (misnamed.Length == 0 ? 0 : claims.Length / 2))
                 return stored;
+            if (misnamed is [var first, ..] && (read.Length == claims.Length || misnamed.Length * 2 >= claims.Length))
+                throw new GroupStartException(DescribeMisnamed(first.Place, await first.Stored));
             // A database that failed earlier may contain the cluster and may be available again by now. Rethrow its
             // error, so that the next attempt queries it again.
             foreach (Task<StoredSilo> failed in ended.Where(claim => !claim.IsCompletedSuccessfully))
@@ -125,7 +133,13 @@ internal sealed partial class PeerDatabaseBootstrapper
             try
             {
                 StoredSilo location = await claimed;
-                if (await AgreesAsync(_bootstrap!, [location], cancellationToken))
+                if (location.SiloId != late.Place)
+                {
+                    // Keep checking, so that the database can be emptied without a restart of the servers.
+                    if (DescribeMisnamed(late.Place, location) is var why && why != logged)
+                        OrleansLog.PlaceRefused(log, late.Place, logged = why);
+                }
+                else if (await AgreesAsync(_bootstrap!, [location], cancellationToken))
                 {
                     await SettleAsync(location, cancellationToken);
                     return;
@@ -146,18 +160,29 @@ internal sealed partial class PeerDatabaseBootstrapper
         }
     }
 
-    private async Task<StoredSilo> ClaimAsync(string location, CancellationToken cancellationToken) =>
-        await ClaimAsync(location, await databases.OpenAsync(location, cancellationToken), cancellationToken);
-
-    private static async Task<StoredSilo> ClaimAsync(string location, PeerDatabase database, CancellationToken cancellationToken)
+    private async Task<StoredSilo> ClaimAsync(string location, CancellationToken cancellationToken)
     {
-        StoredSilo claimed = await database.ClaimForSiloAsync(location, cancellationToken)
-            ?? throw new GroupStartException($"Database {location} already contains the cluster of an embedded host or a cluster that uses a shared database.");
-        return claimed.SiloId == location
-            ? claimed
-            : throw new GroupStartException(
-                $"Database {location} was initialized under the name {claimed.SiloId}. Correct the database names in the configuration.");
+        PeerDatabase database = await databases.OpenAsync(location, cancellationToken);
+        try
+        {
+            return await ClaimAsync(location, database, cancellationToken);
+        }
+        catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.InvalidSchemaName)
+        {
+            // The database was emptied after this silo had opened it.
+            await database.EnsureSchemaAsync(cancellationToken);
+            return await ClaimAsync(location, database, cancellationToken);
+        }
     }
+
+    /// <summary>Returns the database's identity row, which can have another name than the configured one.</summary>
+    private static async Task<StoredSilo> ClaimAsync(string location, PeerDatabase database, CancellationToken cancellationToken) =>
+        await database.ClaimForSiloAsync(location, cancellationToken)
+            ?? throw new GroupStartException($"Database {location} already contains the cluster of an embedded host or a cluster that uses a shared database.");
+
+    private static string DescribeMisnamed(string location, StoredSilo stored) =>
+        $"Database {location} was initialized under the name {stored.SiloId}. "
+        + "Correct the database names in the configuration, or empty the database if it is a clone.";
 
     /// <summary>Bootstraps a new cluster in the empty databases.</summary>
     /// <returns><see langword="null"/> if another silo may be running a cluster or is about to bootstrap one.</returns>

@@ -87,14 +87,14 @@ internal sealed class PeerDatabases(
 
     /// <summary>Returns the names of the unavailable databases. An empty name stands for the shared database.</summary>
     public IReadOnlyList<string> FindUnreached() =>
-        [.. (locations.IsShared ? [""] : locations.Databases).Where(name => Find(name) is not { IsResponsive: true })];
+        [.. (locations.IsShared ? [""] : locations.Databases).Where(name => Find(name) is not { IsResponsive: true } || IsRejected(name))];
 
     /// <summary>
     /// Returns the names of the databases on this machine. The result is empty unless another database is on another
     /// machine, because local proxies make all databases appear local.
     /// </summary>
     public IReadOnlyList<string> FindLocal() => !locations.IsShared && locations.Databases.Any(name => Find(name)?.IsLocal == false)
-        ? [.. locations.Databases.Where(name => Find(name)?.IsLocal == true)]
+        ? [.. locations.Databases.Where(name => Find(name)?.IsLocal == true && !IsRejected(name))]
         : [];
 
     /// <summary>
@@ -134,6 +134,8 @@ internal sealed class PeerDatabases(
                 await (await opening).DisposeAsync();
         }
     }
+
+    private bool IsRejected(string name) => options.Membership?.Register.FindRejection(name) is not null;
 
     private string NameOf(string location) => locations.IsShared ? "" : location;
 

@@ -68,6 +68,9 @@ internal static partial class OrleansLog
     [LoggerMessage(3130, LogLevel.Information, "The server membership is now stored in databases {Databases}")]
     public static partial void MembershipStored(ILogger log, string databases);
 
+    [LoggerMessage(3180, LogLevel.Warning, "Database {Database} does not count toward the server membership. {Why}")]
+    public static partial void MembershipCopyIgnored(ILogger log, string database, string why);
+
     [LoggerMessage(3131, LogLevel.Warning, "Failed to check or change where the server membership is stored: {Why}")]
     public static partial void MembershipMaintenanceWaits(ILogger log, string why);
 

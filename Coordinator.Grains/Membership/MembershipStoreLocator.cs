@@ -47,6 +47,9 @@ internal sealed class MembershipStoreLocator : IAsyncDisposable
 
     public PaxosMembershipRegister Register { get; }
 
+    /// <summary>How long a server can listen before the membership lists it, as it does while it starts.</summary>
+    public TimeSpan UnlistedServerTimeout { get; init; } = TimeSpan.FromSeconds(20);
+
     public bool HasMoved => _moved.Task.IsCompleted;
 
     public MembershipDatabase? Find(string? name) => Peers.FirstOrDefault(one => one.Name == name);
@@ -75,6 +78,11 @@ internal sealed class MembershipStoreLocator : IAsyncDisposable
             PeerDatabaseOptions.DefaultOpenTimeout, RetryDelay, TimeProvider.System, log, cancellationToken);
         await DatabaseOpener.WaitAsync(
             () => RequireQuorumAsync(hasRegister, cancellationToken), TimeSpan.MaxValue, RetryDelay, TimeProvider.System, log, cancellationToken);
+        if (!HasMoved)
+        {
+            await DatabaseOpener.WaitAsync(
+                () => RequireSingleMembershipAsync(cancellationToken), UnlistedServerTimeout, RetryDelay, TimeProvider.System, log, cancellationToken);
+        }
     }
 
     /// <summary>
@@ -213,6 +221,21 @@ internal sealed class MembershipStoreLocator : IAsyncDisposable
         }
         if (HasMoved)
             await Register.ChangeAsync(known => known, voters: null, cancellationToken);
+    }
+
+    private async Task RequireSingleMembershipAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await SecondMembershipDetector.RejectAsync(this, cancellationToken);
+        }
+        catch (IOException)
+        {
+            // The running servers might have moved the membership meanwhile.
+            await FollowMoveAsync(cancellationToken);
+            if (!HasMoved)
+                throw;
+        }
     }
 
     private bool IsEnough(HashSet<MembershipDatabase> written) => Register.Recent?.Voters.Current is { } voters

@@ -21,7 +21,7 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
 
     private static readonly TimeSpan ContentionTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly ConcurrentDictionary<string, Guid> _copyIds = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, Copy> _copies = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, DateTime>> _heartbeats = new(StringComparer.Ordinal);
     private volatile PaxosRegisterValue<MembershipRegisterContent>? _recent;
 
@@ -30,13 +30,24 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
 
     /// <summary>The IDs of the copies in the databases that currently respond, by database name.</summary>
     public Dictionary<string, Guid> AvailableCopies =>
-        databases.Where(one => one.Problem is null && _copyIds.ContainsKey(one.Name)).ToDictionary(one => one.Name, one => _copyIds[one.Name]);
+        databases.Where(one => one.Problem is null && _copies.TryGetValue(one.Name, out Copy? copy) && copy.FindCloneSource(one.Name) is null)
+            .ToDictionary(one => one.Name, one => _copies[one.Name].Id);
 
-    /// <summary>Describes the databases that do not respond.</summary>
-    public string Problems => string.Concat(databases.Select(one => one.Problem is { } problem ? $" Database {one.Name}: {problem.TrimEnd('.')}." : ""));
+    /// <summary>Describes the databases that do not respond or are not used.</summary>
+    public string Problems =>
+        string.Concat(databases.Select(one => (one.Problem ?? FindRejection(one.Name)) is { } problem ? $" Database {one.Name}: {problem.TrimEnd('.')}." : ""));
+
+    /// <summary>Returns why a database is not the one that the cluster knows by its name, or null.</summary>
+    public string? FindRejection(string database) => !_copies.TryGetValue(database, out Copy? copy) ? null
+        : copy.FindCloneSource(database) is { } source
+            ? $"It contains the data of database {source}. Correct Coordinator:Orleans:Databases:{database}, or empty the database if it is a clone."
+        : _recent is { } recent && copy.IsReplaced(database, recent.Voters)
+            ? $"The cluster uses another database under this name. Stop this server if it was replaced, or correct Coordinator:Orleans:Databases:{database}."
+        : null;
 
     /// <summary>Returns whether the database was last seen with a copy that counts toward the quorum.</summary>
-    public bool IsVoter(MembershipDatabase database) => _copyIds.TryGetValue(database.Name, out Guid id) && _recent?.Voters.Contains(id) == true;
+    public bool IsVoter(MembershipDatabase database) =>
+        _copies.TryGetValue(database.Name, out Copy? copy) && _recent?.Voters.Contains(copy.Id) == true && copy.FindCloneSource(database.Name) is null;
 
     /// <summary>Returns the silo's latest heartbeat that a read has found in any database.</summary>
     public DateTime HeartbeatOf(string silo) => _heartbeats.Values.Select(known => known.GetValueOrDefault(silo)).DefaultIfEmpty().Max();
@@ -85,16 +96,23 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
         }
     }
 
-    private async Task<Copy> ApplyAsync(MembershipDatabase database, Func<Copy, Copy> request)
+    /// <returns>The copy after the request, or null if the database is a clone.</returns>
+    private async Task<Copy?> ApplyAsync(MembershipDatabase database, Func<Copy, Copy> request)
     {
         while (true)
         {
             byte[] stored = await ReadAsync(database);
             Copy? before = Parse(stored);
+            // A clone has its source's ID but not its source's later promises, so it must not respond in that name.
+            if (before?.FindCloneSource(database.Name) is not null)
+            {
+                _copies[database.Name] = before;
+                return null;
+            }
             Copy after = request(before ?? new Copy(Guid.NewGuid()));
             if (ReferenceEquals(before, after) || await TryReplaceAsync(database, stored, after))
             {
-                _copyIds[database.Name] = after.Id;
+                _copies[database.Name] = after;
                 return after;
             }
         }

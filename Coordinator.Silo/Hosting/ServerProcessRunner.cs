@@ -69,7 +69,7 @@ internal sealed class ServerProcessRunner : IDisposable
             CoordinatorOptions options = OptionsReader.Read(configuration);
             // Open the backup to restore first, so that an invalid backup is detected before any folder or database is
             // created.
-            ClusterRestore? restore = options.Restore?.Open(options.Groups);
+            ClusterRestore? restore = PendingRestoreWaiter.Applies(options) ? null : options.Restore?.Open(options.Groups);
             await BootstrapSettingsCheck.CheckAsync(options);
             ContainerImageDefaults.Find((IConfigurationRoot)configuration, AppContext.BaseDirectory)?.Keep();
             using DataFolder folder = OpenFolder(configuration, ref options);
@@ -195,6 +195,8 @@ internal sealed class ServerProcessRunner : IDisposable
         {
             Orleans = orleans with { Databases = await _postgres.StartForPeersAsync(orleans.PrivateDatabases, stopping) },
         };
+        if (options.Restore is not null && _restore is null)
+            await PendingRestoreWaiter.WaitAsync(options, _web.Loggers, _time, stopping);
         _host = new HostSupervisor(connectionString, options, _restore, _web, _monitor!, _logger, _time);
         await _host.StartAsync(stopping);
         if (_web.IsLogHumanReadable)

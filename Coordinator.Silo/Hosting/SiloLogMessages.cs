@@ -97,6 +97,11 @@ internal static partial class SiloLogMessages
     [LoggerMessage(1047, LogLevel.Warning, "The cluster was restored, and former holders may still be working until {Until:u}. {GracePeriod}")]
     public static partial void GrantsHeldBack(this ILogger logger, DateTimeOffset until, string gracePeriod);
 
+    [LoggerMessage(1065, LogLevel.Warning,
+        "No snapshot files were found at {Path}, so this server waits for another server to restore the cluster. "
+        + "If no server has the files, correct --restore and restart this server")]
+    public static partial void WaitingForRestore(this ILogger logger, string path);
+
     [LoggerMessage(1048, LogLevel.Information, "The grace period after the restore has ended. The cluster grants locks again")]
     public static partial void GrantsAgain(this ILogger logger);
 

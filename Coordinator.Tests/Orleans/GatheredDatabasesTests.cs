@@ -27,6 +27,15 @@ public sealed class GatheredDatabasesTests
                 new("east", Task.FromResult(knows)), new("north", Task.FromException<StoredSilo>(new IOException())), Away));
     }
 
+    [Fact]
+    public async Task A_cloned_database_is_skipped_but_swapped_names_are_rejected()
+    {
+        static PeerDatabaseBootstrapper.Claim Named(string name, string stored) => new(name, Task.FromResult(new StoredSilo(stored, Guid.Empty, [1])));
+
+        Assert.Equal(["b", "c"], (await GatherAsync(Named("a", "b"), Named("b", "b"), Named("c", "c"))).Select(one => one.SiloId));
+        await Assert.ThrowsAsync<GroupStartException>(() => GatherAsync(Named("a", "b"), Named("b", "a"), Named("c", "c")));
+    }
+
     private static Task<List<StoredSilo>> GatherAsync(params PeerDatabaseBootstrapper.Claim[] claims) =>
         PeerDatabaseBootstrapper.GatherAsync(claims, TimeProvider.System, NullLogger.Instance, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
 }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Tests.Postgres;
@@ -171,6 +172,42 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
 
         Assert.True(await store.ReadKeyDecisionAsync(default));
         Assert.True(await (await JoinAsync(2, without: "a")).Store.ReadKeyDecisionAsync(default));
+    }
+
+    [Fact]
+    public async Task A_clone_does_not_count_in_place_of_its_source()
+    {
+        await (await JoinAsync(1)).Store.MoveAsync(default);
+        // Without database a, the next write must reach the source.
+        await JoinAsync(2, without: "a");
+        string clone = await server.CreateDatabaseAsync();
+        await server.RestoreAsync(clone, await server.DumpAsync(new NpgsqlConnectionStringBuilder(_databases["b"]).Database!));
+        _databases["a"] = server.ConnectionString(clone);
+
+        IOException failure = await Assert.ThrowsAsync<IOException>(() => Create(without: "b").Register.ChangeAsync(known => known, voters: null, default));
+
+        Assert.Contains("Database a: It contains the data of database b", failure.Message, StringComparison.Ordinal);
+        await JoinAsync(3);
+    }
+
+    [Fact]
+    public async Task The_membership_database_can_change_only_while_no_server_runs_the_peers()
+    {
+        using TcpListener running = new(IPAddress.Loopback, FreePort.Find());
+        running.Start();
+        int port = ((IPEndPoint)running.LocalEndpoint).Port;
+        (MembershipStoreLocator store, _) = await JoinAsync(port);
+        await store.Find("b")!.ExecuteAsync(
+            $"CREATE SCHEMA coordinator; CREATE TABLE coordinator.peer (owner) AS VALUES (''), ('old {Address(port).ToParsableString()}')");
+        await JoinAsync(2);
+        await using MembershipStoreLocator changed = new(_databases["c"], _databases, Cluster) { UnlistedServerTimeout = TimeSpan.Zero };
+
+        IOException rejection = await Assert.ThrowsAsync<IOException>(() => changed.OpenAsync(NullLogger.Instance, default));
+
+        Assert.Contains("Set ConnectionStrings:Coordinator", rejection.Message, StringComparison.Ordinal);
+        running.Stop();
+        await using MembershipStoreLocator later = new(_databases["c"], _databases, Cluster);
+        await later.OpenAsync(NullLogger.Instance, default);
     }
 
     private static SiloAddress Address(int silo) => SiloAddress.New(IPAddress.Loopback, silo, silo);

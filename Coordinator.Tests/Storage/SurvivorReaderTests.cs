@@ -3,6 +3,7 @@ using Coordinator.Grains.Storage;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
@@ -10,6 +11,15 @@ namespace Coordinator.Tests.Storage;
 [Trait("Category", "Slow")]
 public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(server)
 {
+    [Fact]
+    public async Task A_connection_blocks_the_recovery_only_until_it_has_been_idle_too_long_for_a_running_server()
+    {
+        await using NpgsqlConnection abandoned = await Server.ConnectAsync(Database), own = await Server.ConnectAsync(Database);
+
+        await Assert.ThrowsAsync<RecoveryException>(() => SurvivorReader.RequireUnusedAsync(own, Database, TimeSpan.FromHours(1), default));
+        await SurvivorReader.RequireUnusedAsync(own, Database, TimeSpan.FromSeconds(1), default);
+    }
+
     [Fact]
     public async Task A_peer_with_a_corrupt_entry_before_its_snapshot_is_reported_as_damaged_but_remains_readable()
     {

@@ -27,6 +27,13 @@ databases:
       storageClass: "" # Defaults to the cluster's default storage class.
     resources: {}
 
+# A volume for each server's data directory, whose durability markers reveal a restored or emptied database. Enable it
+# for a new installation. Kubernetes rejects an upgrade that changes these values (see docs/operations/containers.md).
+persistence:
+  enabled: false
+  size: 1Gi
+  storageClass: "" # Defaults to the cluster's default storage class.
+
 tls:
   # A secret with tls.crt, tls.key and ca.crt. The certificate must cover the host names that NOTES.txt prints, and must
   # allow both server and client authentication.

@@ -17,6 +17,7 @@ internal static class OperatorCommands
           recover plan SILO… [--group N|--all]   show what can be recovered from a group that lost its quorum (read-only)
           recover rebuild FILE SILO… [--group N]   write the recoverable state to a new file for --restore; --yes CLUSTERID skips the prompt
           recover rebuild FOLDER SILO… --all   rebuild all groups into a new folder, one file per group
+          recover … --rolled-back          treat all given databases as restored to an earlier time
 
           certificates FOLDER [NAME…]      create a CA and a server certificate for these names and this machine
           health [ready|started|live] [--url URL]  exit with 0 if the server is ready (default), has been ready once, or responds;

@@ -14,6 +14,9 @@ namespace Coordinator.Installation.Operator;
 /// <param name="output">Receives the human-readable report.</param>
 internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? selectedGroup, bool isAll, TextWriter output)
 {
+    /// <summary>Whether the operator knows that the databases were rolled back, which their rows cannot show.</summary>
+    public bool IsRolledBack { get; init; }
+
     /// <summary>Runs <c>recover rebuild</c>, which writes the recoverable state to new snapshot files.</summary>
     /// <param name="path">
     /// The new snapshot file. With --all, it is a new folder that receives one file per group.
@@ -54,7 +57,8 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
         if (plans.All(plan => plan.HasQuorum))
         {
             throw new StartupException(
-                ExitCode.Failed, "No rebuild is needed, because the remaining peers form a quorum. Start their servers, and then replace the lost peers.");
+                ExitCode.Failed, "No rebuild is needed, because the remaining peers form a quorum. Start their servers, and then replace the lost peers. "
+                    + "If these databases were restored to an earlier time, pass --rolled-back instead.");
         }
         await ConfirmAsync(plans[0], confirmedId, stopping);
         return plans;
@@ -66,7 +70,10 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
     {
         List<SurvivingDatabase> databases = [];
         foreach (SiloToRecover silo in silos)
-            databases.Add(await silo.ReadAsync(stopping));
+        {
+            SurvivingDatabase read = await silo.ReadAsync(stopping);
+            databases.Add(IsRolledBack ? read with { Survivors = [.. read.Survivors.Select(one => one with { WentBack = "stated by --rolled-back" })] } : read);
+        }
         // The databases must all belong to one cluster. Creating the first plan checks this, so no separate check is
         // needed here.
         int?[] groups = isAll ? [.. Enumerable.Range(0, databases.Max(one => one.Groups)).Select(group => (int?)group)] : [selectedGroup];

@@ -23,11 +23,16 @@ internal sealed class RecoverOptions(string noSilosMessage)
 
     private readonly Option<bool> _all = new("--all") { Description = "All groups." };
 
+    private readonly Option<bool> _rolledBack = new("--rolled-back")
+    {
+        Description = "States that the databases were restored to an earlier time, so that none of their peers counts as a voter.",
+    };
+
     /// <summary>Adds the recovery options to a command.</summary>
     /// <param name="group">The --group option, which each executable defines itself.</param>
     public Command AddTo(Command command, Option group)
     {
-        foreach (Option option in (Option[])[.. _silos, group, _all])
+        foreach (Option option in (Option[])[.. _silos, group, _all, _rolledBack])
             command.Add(option);
         return OperatorCommands.RequireOptionValues(command);
     }
@@ -39,6 +44,9 @@ internal sealed class RecoverOptions(string noSilosMessage)
         SiloToRecover[] silos = [.. _silos.SelectMany(option => (parsed.GetValue(option) ?? []).Select(value => new SiloToRecover(option.Name, value)))];
         if (silos.Length == 0)
             throw new StartupException(ExitCode.BadOptions, noSilosMessage);
-        return new RecoverCommand(silos, OperatorCommands.GroupOf(group, parsed.GetValue(_all)), parsed.GetValue(_all), output);
+        return new RecoverCommand(silos, OperatorCommands.GroupOf(group, parsed.GetValue(_all)), parsed.GetValue(_all), output)
+        {
+            IsRolledBack = parsed.GetValue(_rolledBack),
+        };
     }
 }

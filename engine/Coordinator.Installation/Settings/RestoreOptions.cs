@@ -17,6 +17,10 @@ internal sealed record RestoreOptions(string File, long Floor, TimeSpan? HoldBac
 {
     private const string Pattern = "*.snapshot";
 
+    /// <summary>Whether the path does not exist or is an empty folder, such as a volume without the files.</summary>
+    public bool IsMissing => !Path.Exists(File)
+        || (Directory.Exists(File) && !Directory.EnumerateFiles(File, Pattern, new EnumerationOptions { AttributesToSkip = 0 }).Any());
+
     /// <summary>Reads and validates the snapshot files.</summary>
     /// <exception cref="StartupException">
     /// A file is unreadable, corrupt or missing, or the files conflict with the options.

@@ -17,6 +17,12 @@ public static class SurvivorReader
     /// <summary>How long PostgreSQL may still list the connections of a silo that has just stopped.</summary>
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(2);
 
+    /// <summary>
+    /// The idle time after which a connection no longer counts. PostgreSQL can list the connections of a lost machine
+    /// for hours, whereas a running server uses one at every <see cref="PeerDatabaseOptions.CheckInterval"/>.
+    /// </summary>
+    private static readonly TimeSpan MaxIdleTime = TimeSpan.FromSeconds(75);
+
     private static readonly TimeSpan DisconnectPollInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Reads all peers from a database that is not in use.</summary>
@@ -29,7 +35,7 @@ public static class SurvivorReader
         var settings = new NpgsqlConnectionStringBuilder(connectionString) { Pooling = false, CommandTimeout = 0, MaxAutoPrepare = 0 };
         await using var connection = new NpgsqlConnection(settings.ConnectionString);
         await connection.OpenAsync(cancellationToken);
-        await RequireUnusedAsync(connection, source, cancellationToken);
+        await RequireUnusedAsync(connection, source, MaxIdleTime, cancellationToken);
         return await ReadInUseAsync(source, connection, verifiesAll: true, cancellationToken)
             ?? throw new RecoveryException($"{source} does not contain a cluster.");
     }
@@ -181,8 +187,8 @@ public static class SurvivorReader
 
     // Recovery requires that no silo uses the database. A running silo may still have a quorum, and would keep writing
     // during the read.
-    private static async Task RequireUnusedAsync(
-        NpgsqlConnection connection, string source, CancellationToken cancellationToken)
+    internal static async Task RequireUnusedAsync(
+        NpgsqlConnection connection, string source, TimeSpan maxIdleTime, CancellationToken cancellationToken)
     {
         await using var direct = new NpgsqlCommand($"SELECT {PostgresSessionConfigurator.IsOwnBackend(connection)}", connection);
         if (await direct.ExecuteScalarAsync(cancellationToken) is false)
@@ -195,15 +201,18 @@ public static class SurvivorReader
             """
             SELECT count(*) FROM pg_stat_activity
             WHERE datname = current_database() AND pid <> pg_backend_pid() AND backend_type = 'client backend'
+                AND (state_change IS NULL OR state = 'disabled' OR wait_event_type IS DISTINCT FROM 'Client' OR state_change > now() - $1)
             """,
             connection);
+        command.Parameters.Add(new NpgsqlParameter { Value = maxIdleTime });
         long began = Stopwatch.GetTimestamp();
         while (await command.ExecuteScalarAsync(cancellationToken) is long and > 0 and var others)
         {
             if (Stopwatch.GetElapsedTime(began) > CloseTimeout)
             {
                 throw new RecoveryException(
-                    $"{source} is in use by {others} other connections. Stop its Coordinator server and close all other connections to the database.");
+                    $"{source} is in use by {others} other connections. Stop its Coordinator server and close all other connections to the database. "
+                    + $"The connections of a lost machine are ignored after {Contracts.DurationFormat.Of(maxIdleTime)}.");
             }
             await Task.Delay(DisconnectPollInterval, cancellationToken);
         }

@@ -16,6 +16,19 @@ internal sealed record PaxosRegisterAcceptor<T>(Guid Id, PaxosBallot Promised = 
 {
     public PaxosRegisterAcceptor<T> Promise(PaxosBallot ballot) => ballot.IsAfter(Promised) ? this with { Promised = ballot } : this;
 
+    /// <summary>Returns the database that this copy was cloned from, or null if it is no clone.</summary>
+    public string? FindCloneSource(string database)
+    {
+        if (Value?.Voters is not { } voters)
+            return null;
+        string[] names = [.. voters.Current.Concat(voters.Outgoing ?? voters.Current).Where(one => one.Value == Id).Select(one => one.Key)];
+        return names.Contains(database) ? null : names.FirstOrDefault();
+    }
+
+    /// <summary>Returns whether this copy was a voter until another copy took its database's name.</summary>
+    public bool IsReplaced(string database, PaxosRegisterVoters latest) =>
+        Value is not null && !latest.Contains(Id) && latest.Current.TryGetValue(database, out Guid successor) && !Value.Voters.Contains(successor);
+
     // A copy that is not a voter may belong to another cluster, so it keeps its value.
     public PaxosRegisterAcceptor<T> Accept(PaxosBallot ballot, PaxosRegisterValue<T> value) =>
         Promised.IsAfter(ballot) || !value.Voters.Contains(Id) ? this : new(Id, ballot, ballot, value);

@@ -186,8 +186,9 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        # These volumes are disposable, because all durable state is in the databases.
+        {{- if not (.Values.persistence).enabled }}
         - {name: data, emptyDir: {}}
+        {{- end }}
         - {name: temporary, emptyDir: {}}
         - name: certificates
           secret: {secretName: {{ include "coordinator.certificateSecret" . }}}
@@ -207,3 +208,19 @@ spec:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+  {{- if (.Values.persistence).enabled }}
+  # A claim template is immutable, so it must not have labels that change with the chart's version.
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size | default "1Gi" | quote }}
+  {{- end }}
