@@ -175,6 +175,7 @@ public class CoordinatorCluster
         FeatureLevel = group?.FeatureLevel ?? 0,
         PossibleFeatureLevel = group?.PossibleLevel ?? 0,
         CanGoBack = group?.CanGoBack ?? false,
+        UpgradeWarning = group is { UpgradeWarning: { Length: > 0 } warning } ? warning : null,
         GrantsHeldBackUntil = group is { HeldBackUntilMs: > 0 and var until } ? DateTimeOffset.FromUnixTimeMilliseconds(until) : null,
         LeasesHeldBackUntil = group is { LeasesHeldBackUntilMs: > 0 and var leases } ? DateTimeOffset.FromUnixTimeMilliseconds(leases) : null,
         Voters = group?.Voters ?? 0,

@@ -34,6 +34,11 @@ public sealed record GroupInfo
     public bool CanGoBack { get; init; }
 
     /// <summary>
+    /// Gets a warning to act on before you confirm an upgrade, or <see langword="null"/> if there is none.
+    /// </summary>
+    public string? UpgradeWarning { get; init; }
+
+    /// <summary>
     /// Gets the time until which the group grants no locks after a restore, or <see langword="null"/> if the group is
     /// granting locks.
     /// </summary>

@@ -1,7 +1,9 @@
 using Coordinator.Client;
 using Coordinator.Configuration;
+using Coordinator.Grains;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
+using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Coordinator.Tests.Control;
@@ -176,6 +178,25 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         Assert.Equal(1, rejected.Code);
         Assert.Contains("belongs to a standalone server", rejected.Error, StringComparison.Ordinal);
         Assert.Equal("SEK", (await ConfigAsync("get", "app/Currency")).Output.TrimEnd());
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task Status_and_confirmation_warn_about_a_published_migration()
+    {
+        IHost instance = await StartAsync();
+        await PutAsync(instance, "1");
+        await ExecuteAsync("CREATE PUBLICATION green FOR ALL TABLES; DELETE FROM coordinator.schema_version WHERE version >= 8");
+        OrleansHost host = (OrleansHost)instance.Services.GetRequiredService<InApplicationSiloHost>().Running!;
+        host.Services.GetRequiredService<PeerDatabases>().Find("")!.RequestCheck();
+        await UntilAsync(async () => (await Of(instance).Cluster.DescribeAsync()).UpgradeWarning is not null);
+
+        CoordctlResult status = await new CoordctlRunner("").RunAsync("status", "--database", ConnectionString);
+        CoordctlResult confirmed = await new CoordctlRunner("").RunAsync("confirm-upgrade", "--database", ConnectionString);
+
+        Assert.Equal((0, 0), (status.Code, confirmed.Code));
+        Assert.All([status.Output, confirmed.Error], text => Assert.Contains("ADD COLUMN generation", text, StringComparison.Ordinal));
     }
 
     private static CoordinatorClient ClientOf(CoordctlDatabaseConnection connection)

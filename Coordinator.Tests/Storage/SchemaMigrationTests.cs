@@ -105,6 +105,24 @@ public sealed class SchemaMigrationTests(PostgresServer server) : StorageTest(se
         Assert.Equal(2, (await ActivateAsync(database)).Entries.Count);
     }
 
+    [Theory]
+    [Trait("Category", "Slow")]
+    [InlineData("ALL TABLES", true)]
+    [InlineData("TABLE coordinator.peer", true)]
+    [InlineData("TABLE orders", false)]
+    public async Task A_pending_migration_of_a_published_table_is_reported(string published, bool warns)
+    {
+        PeerDatabase database = await OpenAsync();
+        await database.BootstrapAsync(Guid.NewGuid(), 1, [AtLevel(1, FeatureLevels.PeerRowGenerations - 1)], CancellationToken.None);
+        await database.WriteAsync(Write(await ActivateAsync(database), 1, null, Entry(SnapshotIndex + 1)));
+        await ExecuteAsync($"CREATE TABLE orders (id int); CREATE PUBLICATION green FOR {published}");
+
+        PeerDatabase restarted = await OpenAsync();
+        await UntilAsync(() => Task.FromResult(restarted.Health.ClockOffset is not null), "the first health check");
+
+        Assert.Matches(warns ? @"\(green\).*subscriber, run .*ADD COLUMN generation" : "^$", restarted.Health.UpgradeWarning ?? "");
+    }
+
     [Fact]
     public async Task A_published_table_stays_writable_if_its_replica_identity_named_the_previous_key()
     {

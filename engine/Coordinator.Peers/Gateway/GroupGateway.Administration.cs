@@ -53,9 +53,12 @@ public partial class GroupGateway
 
     private async Task<ClusterAnswer> AdministerLocallyAsync(ClusterRequest request, CancellationToken abandoned)
     {
-        return _administrate is { } administrate && !_stopping.IsCancellationRequested
+        ClusterAnswer response = _administrate is { } administrate && !_stopping.IsCancellationRequested
             ? await administrate(request, abandoned)
             : new ClusterAnswer { Error = NoLeaderCode, Message = ErrorText.Of(NoLeaderCode) };
+        if (response.Group is { } described && Database?.Invoke()?.UpgradeWarning is { } warning)
+            described.UpgradeWarning = warning;
+        return response;
     }
 
     /// <summary>Waits until the leader may have changed or <paramref name="longest"/> has elapsed.</summary>

@@ -156,6 +156,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         {
             System = system,
             ClockOffset = offset,
+            UpgradeWarning = await PublishedMigrationDetector.FindWarningAsync(connection),
             SnapshotsHidden = (bool)(await hidden.ExecuteScalarAsync())!,
         };
     }
@@ -202,6 +203,11 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         if (found.SnapshotAlarm && !before.SnapshotAlarm)
         {
             StorageLogMessages.OldSnapshot(_log, DurationFormat.Of(found.OldestSnapshotAge!.Value), DurationFormat.Of(_options.SnapshotAgeAlarm));
+        }
+
+        if (found.UpgradeWarning is { } warning && warning != before.UpgradeWarning)
+        {
+            StorageLogMessages.MigrationIsPublished(_log, warning);
         }
 
         if (found.SnapshotsHidden && !before.SnapshotsHidden)

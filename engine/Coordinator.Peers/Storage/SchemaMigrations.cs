@@ -10,7 +10,8 @@ internal static class SchemaMigrations
     public static readonly IReadOnlyList<SchemaMigrationStep> Steps =
     [
         new(Version1), new(Version2), new(Version3), new(Version4), new(Version5), new(Version6),
-        new(Version7, FeatureLevels.LogBatches), new(Version8, FeatureLevels.PeerRowGenerations),
+        new(Version7, FeatureLevels.LogBatches, "create the table coordinator.log_batch"),
+        new(Version8, FeatureLevels.PeerRowGenerations, "run \"ALTER TABLE coordinator.peer ADD COLUMN generation bigint NOT NULL DEFAULT 0\""),
     ];
 
     public static int Version => Steps.Count;
@@ -225,4 +226,5 @@ internal static class SchemaMigrations
 /// upgrade to that level, the previous Coordinator version must still be able to open the database (safety rule 25).
 /// This also applies to a new database, whose peers may belong to a cluster that can still be rolled back.
 /// </param>
-internal sealed record SchemaMigrationStep(string Sql, int Level = FeatureLevels.First);
+/// <param name="SubscriberChange">The change that a logical replication subscriber needs before the step.</param>
+internal sealed record SchemaMigrationStep(string Sql, int Level = FeatureLevels.First, string? SubscriberChange = null);

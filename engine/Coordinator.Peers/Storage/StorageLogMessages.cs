@@ -73,6 +73,9 @@ internal static partial class StorageLogMessages
         + "Grant pg_read_all_stats to the role")]
     public static partial void SnapshotsHidden(ILogger log);
 
+    [LoggerMessage(3070, LogLevel.Warning, "A pending schema migration affects logical replication. {Warning}")]
+    public static partial void MigrationIsPublished(ILogger log, string warning);
+
     [LoggerMessage(2020, LogLevel.Warning,
         "The database server's clock differs from this machine's clock by {Offset}. Synchronize both clocks with NTP")]
     public static partial void ClockDiffers(ILogger log, string offset);

@@ -103,6 +103,8 @@ internal static class ClusterCommands
             List<GroupInfo> groups = await ReadAsync(client, null, cancelled);
             int before = groups.Min(group => group.FeatureLevel);
             int wanted = parsed.GetValue(level) ?? LevelToConfirm(groups);
+            foreach (string warning in UpgradeWarningsOf(groups))
+                await Console.Error.WriteLineAsync($"coordctl: {warning}");
             await client.Cluster.ConfirmUpgradeAsync(wanted, cancelled);
             Console.WriteLine(CommandOutputWriter.IsJson(parsed) ? $"{{\"level\":{wanted}}}"
                 : wanted > before ? $"feature level {wanted}"
@@ -198,6 +200,8 @@ internal static class ClusterCommands
         }
         if (EndGracePeriodCommand.Describe(groups) is { } grace)
             Console.WriteLine(grace);
+        foreach (string warning in UpgradeWarningsOf(groups))
+            Console.WriteLine(warning);
         if (status["durability"] is { } durability)
         {
             string servers = durability["faultsTolerated"]!.GetValue<int>() switch
@@ -213,6 +217,9 @@ internal static class ClusterCommands
         WritePeers(groups, status);
         ServerTablePrinter.Write(status);
     }
+
+    private static IEnumerable<string> UpgradeWarningsOf(IReadOnlyList<GroupInfo> groups) =>
+        groups.Select(group => group.UpgradeWarning).OfType<string>().Distinct().Select(warning => CommandOutputWriter.Printable(warning));
 
     /// <summary>Returns the silo that runs the peer, if any, and the peer's database in an Orleans cluster.</summary>
     private static (string Silo, string? Database) PlaceOf(GroupInfo group, PeerInfo peer, JsonObject status)

@@ -6,15 +6,15 @@ import { mayChangeCluster } from '../lib/rights.js';
 import { ask } from './dialog.js';
 import { button, lacks } from './words.js';
 
-export const upgradeOffer = ({ level, possible }) =>
+export const upgradeOffer = ({ level, possible, warning }) =>
   h(
     'div',
     { class: 'actions' },
     `All servers support feature level ${possible}. The cluster stays at level ${level} until you confirm the upgrade.`,
-    button('Confirm upgrade…', () => confirm(level, possible), { lacks: lacks(mayChangeCluster(), 'administer') }),
+    button('Confirm upgrade…', () => confirm(level, possible, warning), { lacks: lacks(mayChangeCluster(), 'administer') }),
   );
 
-const confirm = (level, possible) =>
+const confirm = (level, possible, warning) =>
   ask({
     title: `Raise the cluster to feature level ${possible}?`,
     body: h(
@@ -22,6 +22,7 @@ const confirm = (level, possible) =>
       null,
       h('li', null, `All groups start to use the features added since level ${level}. No locks, sessions or data are lost.`),
       h('li', null, h('b', null, 'This cannot be undone.'), ' Servers that run the previous version can no longer host the groups.'),
+      warning && h('li', null, warning),
     ),
     confirm: 'Confirm upgrade',
     tone: 'danger',

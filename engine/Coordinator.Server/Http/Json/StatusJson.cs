@@ -43,7 +43,8 @@ internal sealed record StatusJson(
         UpgradeStatus[] upgrades = [.. groups.Select(group => group.Upgrade).OfType<UpgradeStatus>()];
         return upgrades.Length < groups.Length
             ? null
-            : new(upgrades.Min(upgrade => upgrade.Level), upgrades.Min(upgrade => upgrade.Possible), upgrades.All(upgrade => upgrade.CanGoBack));
+            : new(upgrades.Min(upgrade => upgrade.Level), upgrades.Min(upgrade => upgrade.Possible), upgrades.All(upgrade => upgrade.CanGoBack),
+                groups[0].Database?.UpgradeWarning);
     }
 
     private static IEnumerable<SiloJson> SilosOf(GroupStatus[] groups, IReadOnlyList<SiloWarning>? warnings)
@@ -90,7 +91,7 @@ internal sealed record DurabilityJson(int FaultsTolerated, string Because);
 [OpenApiSchemaName("Database")]
 internal sealed record DatabaseHealthJson(bool Available, DateTimeOffset CheckedAt, IEnumerable<string> Refusals, double OldestSnapshotSeconds, string? Outage);
 
-internal sealed record UpgradeJson(int Level, int Possible, bool CanGoBack);
+internal sealed record UpgradeJson(int Level, int Possible, bool CanGoBack, string? Warning);
 
 internal sealed record SiloJson(string Silo, string Url, string? Address, string Link, long? Leads, string? Program, IEnumerable<WarningJson>? Warnings);
 

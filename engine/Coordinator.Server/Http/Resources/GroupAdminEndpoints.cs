@@ -96,14 +96,16 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
         RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
         ConfirmUpgrade confirm = new() { Level = (int)fields.PositiveNumber("level", int.MaxValue) };
         int level = int.MaxValue;
+        string? warning = null;
         for (int group = 0; group < gateway.Groups; group++)
         {
             ClusterRequest request = new() { Group = group, ConfirmUpgrade = confirm };
             if (await ExecuteAsync(context, fields, target, request) is not { } response)
                 return;
             level = Math.Min(level, response.Group.FeatureLevel);
+            warning ??= JsonValueFormatter.OmitEmpty(response.Group.UpgradeWarning);
         }
-        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupAdminResultJson, new(Level: level));
+        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.GroupAdminResultJson, new(Level: level, Warning: warning));
     }
 
     /// <summary>Validates and executes an administration request.</summary>
@@ -171,4 +173,4 @@ internal sealed record PeerJson(long Peer, string Role, string State, string Sil
 [OpenApiSchemaName("GroupResult")]
 internal sealed record GroupAdminResultJson(
     long? Peer = null, string? Role = null, bool? Removed = null, long? Leader = null, long? Term = null, long? Group = null, bool? Grants = null,
-    long? Level = null);
+    long? Level = null, string? Warning = null);

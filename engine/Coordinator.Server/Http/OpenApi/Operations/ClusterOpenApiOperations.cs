@@ -45,7 +45,7 @@ internal static class ClusterOpenApiOperations
         [Flag("formerHoldersStopped", "Must be true.").Required()]);
 
     public static readonly OpenApiRouteDescription ConfirmUpgrade = new(
-        "confirmUpgrade", "Irreversibly raises the feature level.", Json<GroupAdminResultJson>(["level"]),
+        "confirmUpgrade", "Irreversibly raises the feature level.", Json<GroupAdminResultJson>(["level"], ["warning"]),
         [Number("level", "The new feature level.", max: int.MaxValue).Required()]);
 
     public static readonly OpenApiRouteDescription Snapshot = new(
