@@ -39,6 +39,8 @@ jobs:
           global-json-file: global.json
       # Ubuntu restricts the user namespaces in which the failure matrix creates its machines.
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - if: startsWith(matrix.shard, 'postgresql-')
+        uses: mamba-org/setup-micromamba@v2
       - run: .ci/run --extended ${{ matrix.shard }}
       - if: failure()
         uses: actions/upload-artifact@v4

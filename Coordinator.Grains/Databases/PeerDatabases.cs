@@ -145,7 +145,7 @@ internal sealed class PeerDatabases(
         var opened = new PeerDatabaseOptions
         {
             ConnectionString = locations.IsShared ? options.ConnectionString : options.Databases[location],
-            DataSource = locations.IsShared ? options.DataSource : null,
+            Login = locations.IsShared ? options.Login : null,
             Connections = shared,
             OpenTimeout = TimeSpan.FromSeconds(2),
             AllowFsyncOff = options.AllowFsyncOff,

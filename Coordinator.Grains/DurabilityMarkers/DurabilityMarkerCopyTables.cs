@@ -33,7 +33,7 @@ internal sealed class DurabilityMarkerCopyTables : IAsyncDisposable
             bool storesPeers = options.Databases.Values.Contains(connectionString);
             try
             {
-                if (names.Add(new DatabaseOutageTracker(DataSourceFactory.Build(database), time).Name))
+                if (names.Add(new DatabaseOutageTracker(DataSourceFactory.Validate(database), time).Name))
                     tables.Add(new DurabilityMarkerTable(database, isOnSameServer: false, time, log) { LogsOutages = !storesPeers });
             }
             catch (DatabaseRefusedException e) when (connectionString != options.ConnectionString)

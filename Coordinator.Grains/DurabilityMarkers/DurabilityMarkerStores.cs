@@ -23,7 +23,7 @@ internal sealed class DurabilityMarkerStores
         PeerDatabaseOptions database = new()
         {
             ConnectionString = options.ConnectionString,
-            DataSource = options.DataSource,
+            Login = options.Login,
             AllowFsyncOff = options.AllowFsyncOff,
             IsCompact = options.IsCompact,
         };

@@ -1,10 +1,10 @@
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using Npgsql;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -22,7 +22,7 @@ internal static class OrleansGroupExtensions
     /// </summary>
     /// <param name="tables">The data source of a dedicated silo's tables, or null to create one.</param>
     /// <param name="store">The membership of a server that has a database per peer, or null.</param>
-    public static ISiloBuilder AddOrleansGroup(this ISiloBuilder builder, NpgsqlDataSource? tables, MembershipStoreLocator? store)
+    public static ISiloBuilder AddOrleansGroup(this ISiloBuilder builder, ConnectionSource? tables, MembershipStoreLocator? store)
     {
         if (tables is not null)
             builder.Services.AddKeyedSingleton(OrleansGroups.ProviderName, tables);
@@ -119,7 +119,7 @@ internal static class OrleansGroupExtensions
 
     private static WitnessOptions MarkersOf(IServiceProvider services) => services.GetRequiredService<DurabilityMarkerStores>().Options;
 
-    private static NpgsqlDataSource OpenTables(OrleansGroupOptions options) => OrleansTables.Source(options.ConnectionString, options.DataSource);
+    private static ConnectionSource OpenTables(OrleansGroupOptions options) => new(options.ConnectionString, options.Login, ConnectionProfile.Tables);
 
     private static void AddStorage(ISiloBuilder builder) =>
         builder.AddAdoNetGrainStorage(OrleansGroups.ProviderName, configure => configure.Configure<IServiceProvider>((storage, services) =>

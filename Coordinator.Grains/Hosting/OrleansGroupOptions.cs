@@ -5,7 +5,6 @@ using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
-using Npgsql;
 
 namespace Coordinator.Grains.Orleans;
 
@@ -20,13 +19,13 @@ public sealed record OrleansGroupOptions
     /// </summary>
     public required string ConnectionString { get; init; }
 
-    /// <inheritdoc cref="PeerDatabaseOptions.DataSource"/>
-    internal NpgsqlDataSource? DataSource { get; init; }
+    /// <inheritdoc cref="PeerDatabaseOptions.Login"/>
+    internal DatabaseLogin? Login { get; init; }
 
     /// <summary>
     /// The data source for the Orleans tables, which the caller disposes, or <see langword="null"/> to create one.
     /// </summary>
-    internal NpgsqlDataSource? Tables { get; init; }
+    internal ConnectionSource? Tables { get; init; }
 
     /// <summary>
     /// The open membership store of a server that has a database per peer, or <see langword="null"/> if the Orleans

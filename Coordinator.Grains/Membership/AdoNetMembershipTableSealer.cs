@@ -1,3 +1,4 @@
+using Coordinator.Peers.Storage;
 using Npgsql;
 using Orleans.Runtime;
 using MemberStatus = Orleans.Runtime.SiloStatus;
@@ -22,9 +23,9 @@ internal static class AdoNetMembershipTableSealer
 
     private const string Constraint = "membership_has_moved_upgrade_this_server";
 
-    public static async Task<bool> IsSealedAsync(NpgsqlDataSource tables, string cluster, CancellationToken cancellationToken)
+    public static async Task<bool> IsSealedAsync(ConnectionSource tables, string cluster, CancellationToken cancellationToken)
     {
-        await using NpgsqlCommand read = tables.CreateCommand("SELECT version < 0 FROM coordinator_orleans.membership WHERE deployment = $1");
+        await using PooledCommand read = tables.CreateCommand("SELECT version < 0 FROM coordinator_orleans.membership WHERE deployment = $1");
         read.Parameters.Add(new NpgsqlParameter { Value = cluster });
         return await read.ExecuteScalarAsync(cancellationToken) is true;
     }

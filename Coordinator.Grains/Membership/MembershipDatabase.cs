@@ -14,12 +14,12 @@ internal sealed class MembershipDatabase(string name, string connectionString) :
 
     public string Name => name;
 
-    public NpgsqlDataSource Source { get; } = OrleansTables.QuorumSource(connectionString);
+    public ConnectionSource Source { get; } = new(connectionString, login: null, ConnectionProfile.Quorum);
 
     /// <summary>The reason why the last command failed, or <see langword="null"/> if it succeeded.</summary>
     public string? Problem => _problem;
 
-    public async Task<T> UseAsync<T>(Func<NpgsqlDataSource, Task<T>> operation)
+    public async Task<T> UseAsync<T>(Func<ConnectionSource, Task<T>> operation)
     {
         try
         {
@@ -46,7 +46,7 @@ internal sealed class MembershipDatabase(string name, string connectionString) :
     /// <summary>Runs one statement and returns its rows.</summary>
     public Task<List<T>> QueryAsync<T>(string sql, Func<NpgsqlDataReader, T> read, params object[] values) => UseAsync(async source =>
     {
-        await using NpgsqlCommand command = source.CreateCommand(sql);
+        await using PooledCommand command = source.CreateCommand(sql);
         foreach (object value in values)
             command.Parameters.Add(new NpgsqlParameter { Value = value });
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();

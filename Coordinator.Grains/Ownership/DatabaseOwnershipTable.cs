@@ -1,4 +1,5 @@
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Npgsql;
 using Orleans.Runtime;
 
@@ -15,7 +16,7 @@ internal sealed record DatabaseUsageClaim(string Cluster, string Silo, int? Hear
 /// The claims are rows of <c>grain_state</c>, so they need no schema change. Each transaction uses one table, because
 /// it could otherwise deadlock with a test tool that truncates all tables.
 /// </remarks>
-internal sealed class DatabaseOwnershipTable(NpgsqlDataSource tables, string clusterId, SiloAddress silo)
+internal sealed class DatabaseOwnershipTable(ConnectionSource tables, string clusterId, SiloAddress silo)
 {
     /// <summary>A query that returns whether any silo has a claim.</summary>
     public const string IsClaimedSql = $"SELECT EXISTS (SELECT FROM {Table} WHERE service = {Service})";
@@ -52,7 +53,8 @@ internal sealed class DatabaseOwnershipTable(NpgsqlDataSource tables, string clu
     /// <returns>False if another cluster has a claim.</returns>
     public async Task<bool> TryClaimAsync()
     {
-        await using NpgsqlBatch batch = tables.CreateBatch();
+        await using NpgsqlConnection connection = await tables.OpenConnectionAsync();
+        await using NpgsqlBatch batch = new(connection);
         batch.BatchCommands.Add(new($"SELECT pg_advisory_xact_lock({AdvisoryLock})"));
         batch.BatchCommands.Add(new(
             $"""
@@ -63,14 +65,14 @@ internal sealed class DatabaseOwnershipTable(NpgsqlDataSource tables, string clu
         {
             Parameters = { new() { Value = Cluster }, new() { Value = Address } },
         });
-        return await batch.ExecuteNonQueryAsync() > 0;
+        return await tables.ObserveAsync(batch.ExecuteNonQueryAsync()) > 0;
     }
 
     public Task ReleaseAsync() => ExecuteAsync($"DELETE FROM {Table} WHERE {OwnClaim}", Cluster, Address);
 
     private async Task<List<DatabaseUsageClaim>> ReadAsync(string sql)
     {
-        await using NpgsqlCommand command = tables.CreateCommand($"{sql} ORDER BY 1, 2");
+        await using PooledCommand command = tables.CreateCommand($"{sql} ORDER BY 1, 2");
         await using NpgsqlDataReader row = await command.ExecuteReaderAsync();
         List<DatabaseUsageClaim> users = [];
         while (await row.ReadAsync())
@@ -80,7 +82,7 @@ internal sealed class DatabaseOwnershipTable(NpgsqlDataSource tables, string clu
 
     private async Task<string?> ExecuteAsync(string sql, params object[] values)
     {
-        await using NpgsqlCommand command = tables.CreateCommand(sql);
+        await using PooledCommand command = tables.CreateCommand(sql);
         foreach (object value in values)
             command.Parameters.Add(new NpgsqlParameter { Value = value });
         return await command.ExecuteScalarAsync() as string;

@@ -2,6 +2,7 @@ using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Npgsql;
 
 namespace Coordinator.Grains;
@@ -15,19 +16,20 @@ namespace Coordinator.Grains;
 /// and a silo of an earlier version overwrites those texts when it starts.
 /// </remarks>
 /// <param name="tables">The source of the connections, which the caller owns.</param>
-internal sealed class OrleansProviderDataSource(NpgsqlDataSource tables) : DbDataSource
+internal sealed class OrleansProviderDataSource(ConnectionSource tables) : DbDataSource
 {
-    public override string ConnectionString => tables.ConnectionString;
+    public override string ConnectionString => tables.DisplayConnectionString;
 
     // The providers create an unopened connection only to check its type. They run commands on opened connections.
-    protected override DbConnection CreateDbConnection() => tables.CreateConnection();
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "The connection is never opened.")]
+    protected override DbConnection CreateDbConnection() => new NpgsqlConnection();
 
-    protected override DbConnection OpenDbConnection() => new Connection(tables.OpenConnection());
+    protected override DbConnection OpenDbConnection() => new Connection(tables, tables.OpenConnection());
 
     protected override async ValueTask<DbConnection> OpenDbConnectionAsync(CancellationToken cancellationToken = default) =>
-        new Connection(await tables.OpenConnectionAsync(cancellationToken));
+        new Connection(tables, await tables.OpenConnectionAsync(cancellationToken));
 
-    private sealed class Connection(NpgsqlConnection inner) : DbConnection
+    private sealed class Connection(ConnectionSource source, NpgsqlConnection inner) : DbConnection
     {
         [AllowNull]
         public override string ConnectionString
@@ -52,7 +54,7 @@ internal sealed class OrleansProviderDataSource(NpgsqlDataSource tables) : DbDat
 
         protected override DbTransaction BeginDbTransaction(IsolationLevel isolationLevel) => inner.BeginTransaction(isolationLevel);
 
-        protected override DbCommand CreateDbCommand() => new Command(inner);
+        protected override DbCommand CreateDbCommand() => new Command(source, inner);
 
         protected override void Dispose(bool disposing)
         {
@@ -62,7 +64,7 @@ internal sealed class OrleansProviderDataSource(NpgsqlDataSource tables) : DbDat
         }
     }
 
-    private sealed class Command(NpgsqlConnection connection) : NpgsqlCommand(null, connection)
+    private sealed class Command(ConnectionSource source, NpgsqlConnection connection) : NpgsqlCommand(null, connection)
     {
         // Both statements share one implicit transaction. Outside a DO block, SET LOCAL would raise a warning.
         [AllowNull]
@@ -71,5 +73,8 @@ internal sealed class OrleansProviderDataSource(NpgsqlDataSource tables) : DbDat
             get => base.CommandText;
             set => base.CommandText = $"DO $$ BEGIN SET LOCAL search_path = {OrleansTables.Schema}; END $$; {value}";
         }
+
+        protected override Task<DbDataReader> ExecuteDbDataReaderAsync(CommandBehavior behavior, CancellationToken cancellationToken) =>
+            source.ObserveAsync(base.ExecuteDbDataReaderAsync(behavior, cancellationToken));
     }
 }

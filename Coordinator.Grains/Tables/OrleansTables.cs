@@ -20,11 +20,6 @@ public static partial class OrleansTables
 
     internal const string Schema = "coordinator_orleans";
     private const string PoolSizeKey = "Maximum Pool Size";
-    private const string LifetimeKey = "Connection Lifetime";
-    private const int MaxConnections = 4;
-    private const int LifetimeSeconds = 60;
-    private const int SingleCommandSeconds = 10;
-    private const int QuorumCommandSeconds = 3;
     private const long AdvisoryLock = 0x436f_6f72_644f_726c;
 
     private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(1);
@@ -33,76 +28,21 @@ public static partial class OrleansTables
     /// <remarks>The connection string sets a search path, which requires a connection without a pooler.</remarks>
     public static string ConnectionString(string connectionString)
     {
-        NpgsqlConnectionStringBuilder builder = Settings(connectionString);
-        builder.SearchPath = Schema;
-        return builder.ConnectionString;
-    }
-
-    private static NpgsqlConnectionStringBuilder Settings(string connectionString)
-    {
         NpgsqlConnectionStringBuilder builder = ConnectionStringReader.Read(connectionString);
-        // Keep no state in a session and reset none, because a connection pooler can share the session.
         (builder.MaxAutoPrepare, builder.NoResetOnClose) = (0, true);
         DataSourceFactory.RemoveMultiplexing(builder);
-        // Limit the pool size, because the providers use one connection per query, and silos that take over many peers
-        // would exhaust PostgreSQL's connections. ShouldSerialize detects an explicitly configured value, whereas
-        // ContainsKey returns true for every known keyword.
         if (!builder.ShouldSerialize(PoolSizeKey))
-            builder.MaxPoolSize = MaxConnections;
-        return builder;
-    }
-
-    /// <summary>
-    /// Creates a data source for the tables, whose names a statement must qualify. The caller disposes the data source.
-    /// </summary>
-    /// <param name="application">
-    /// The data source whose credentials to use, or <see langword="null"/> to use those in the connection string.
-    /// </param>
-    internal static NpgsqlDataSource Source(string connectionString, NpgsqlDataSource? application)
-    {
-        NpgsqlConnectionStringBuilder builder = Settings(connectionString);
-        // If the connection string comes from the application's data source, override its pool settings, which were
-        // meant for the application's own connections.
-        if (application is not null)
-            (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize) = (true, 0, MaxConnections);
-        // Limit the connection lifetime. Otherwise, a busy connection would stay connected to a database that was made
-        // read-only and replaced.
-        if (!builder.ShouldSerialize(LifetimeKey))
-            builder.ConnectionLifetime = LifetimeSeconds;
-        return DataSourceFactory.Source(builder.ConnectionString, application);
-    }
-
-    /// <summary>
-    /// Creates a data source with a single connection, on which short commands take turns. The caller disposes it.
-    /// </summary>
-    /// <inheritdoc cref="Source" path="/param"/>
-    internal static NpgsqlDataSource SingleSource(string connectionString, NpgsqlDataSource? application)
-    {
-        // Limit each command, because a connection that hangs delays all later commands.
-        NpgsqlConnectionStringBuilder builder = Settings(connectionString);
-        (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize, builder.ConnectionLifetime) = (true, 0, 1, LifetimeSeconds);
-        (builder.CommandTimeout, builder.CancellationTimeout, builder.KeepAlive) = (SingleCommandSeconds, -1, 0);
-        return DataSourceFactory.Source(builder.ConnectionString, application);
-    }
-
-    /// <summary>
-    /// Creates a data source for one of several databases. Its commands fail quickly, because the caller can continue
-    /// with the other databases. The caller disposes it.
-    /// </summary>
-    internal static NpgsqlDataSource QuorumSource(string connectionString)
-    {
-        NpgsqlConnectionStringBuilder builder = Settings(connectionString);
-        (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize, builder.ConnectionLifetime) = (true, 0, MaxConnections, LifetimeSeconds);
-        (builder.Timeout, builder.CommandTimeout, builder.CancellationTimeout, builder.KeepAlive) = (QuorumCommandSeconds, QuorumCommandSeconds, -1, 0);
-        return DataSourceFactory.Source(builder.ConnectionString, application: null, PostgresSessionConfigurator.InitializeAsync);
+            builder.MaxPoolSize = ConnectionProfile.Tables.PoolSize;
+        builder.SearchPath = Schema;
+        return builder.ConnectionString;
     }
 
     /// <summary>Returns the silo's data source in the form that the Orleans ADO.NET providers need.</summary>
     internal static OrleansProviderDataSource ProviderSourceOf(IServiceProvider services) => new(SourceOf(services));
 
     /// <summary>Returns the silo's data source, which all Orleans providers share.</summary>
-    internal static NpgsqlDataSource SourceOf(IServiceProvider services) =>
-        services.GetRequiredKeyedService<NpgsqlDataSource>(OrleansGroups.ProviderName);
+    internal static ConnectionSource SourceOf(IServiceProvider services) =>
+        services.GetRequiredKeyedService<ConnectionSource>(OrleansGroups.ProviderName);
 
     /// <summary>
     /// Installs the tables and queries. This method is idempotent, and waits up to 30 seconds for a server that is
@@ -111,16 +51,16 @@ public static partial class OrleansTables
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task InstallAsync(string connectionString, CancellationToken cancellationToken)
     {
-        await using NpgsqlDataSource source = Source(connectionString, application: null);
+        await using ConnectionSource source = new(connectionString, login: null, ConnectionProfile.Tables);
         await InstallAsync(source, cancellationToken);
     }
 
     /// <inheritdoc cref="InstallAsync(string, CancellationToken)"/>
-    internal static Task InstallAsync(NpgsqlDataSource source, CancellationToken cancellationToken, ILogger? log = null) => DatabaseOpener.WaitAsync(
+    internal static Task InstallAsync(ConnectionSource source, CancellationToken cancellationToken, ILogger? log = null) => DatabaseOpener.WaitAsync(
         () => InstallNowAsync(source, cancellationToken), PeerDatabaseOptions.DefaultOpenTimeout, OpenRetryDelay, TimeProvider.System,
         log ?? NullLogger.Instance, cancellationToken);
 
-    internal static async Task InstallNowAsync(NpgsqlDataSource source, CancellationToken cancellationToken)
+    internal static async Task InstallNowAsync(ConnectionSource source, CancellationToken cancellationToken)
     {
         await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);
@@ -152,7 +92,7 @@ public static partial class OrleansTables
     /// </summary>
     internal static async Task InstallMarkerTableAsync(string connectionString, CancellationToken cancellationToken)
     {
-        await using NpgsqlDataSource source = Source(connectionString, application: null);
+        await using ConnectionSource source = new(connectionString, login: null, ConnectionProfile.Tables);
         await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);
         await EnterSchemaAsync(connection, cancellationToken);

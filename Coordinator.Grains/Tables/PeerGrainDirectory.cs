@@ -1,4 +1,5 @@
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Npgsql;
 using Orleans.GrainDirectory;
 using Orleans.Runtime;
@@ -9,7 +10,7 @@ namespace Coordinator.Grains;
 /// The grain directory of the peers. Invariant: rows have the same format as in the Orleans ADO.NET grain directory.
 /// Earlier Coordinator versions in the same cluster access this table through that directory.
 /// </summary>
-internal sealed class PeerGrainDirectory(NpgsqlDataSource tables, string cluster) : IGrainDirectory
+internal sealed class PeerGrainDirectory(ConnectionSource tables, string cluster) : IGrainDirectory
 {
     // The first registration wins, and later callers receive the existing row.
     public Task<GrainAddress?> Register(GrainAddress address) => QueryAsync(
@@ -45,7 +46,7 @@ internal sealed class PeerGrainDirectory(NpgsqlDataSource tables, string cluster
 
     private async Task<GrainAddress?> QueryAsync(string sql, params string[] values)
     {
-        await using NpgsqlCommand command = tables.CreateCommand(sql);
+        await using PooledCommand command = tables.CreateCommand(sql);
         foreach (string value in (string[])[cluster, OrleansGroups.ProviderName, .. values])
             command.Parameters.Add(new NpgsqlParameter { Value = value });
         await using NpgsqlDataReader row = await command.ExecuteReaderAsync();

@@ -1,4 +1,5 @@
 using System.Net;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
 using Microsoft.AspNetCore.Connections;
@@ -23,7 +24,7 @@ internal static class AutomaticOrleansTlsSetup
     /// </returns>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<(CoordinatorOptions Options, SiloTlsCertificateManager? Keys)> SecureAsync(
-        NpgsqlDataSource tables, string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)
+        ConnectionSource tables, string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)
     {
         OrleansOptions orleans = options.Orleans!;
         if (orleans.Tls == OrleansTlsMode.Require)
@@ -45,7 +46,7 @@ internal static class AutomaticOrleansTlsSetup
         }
         SiloTlsCertificateManager keys = orleans.Membership is { } copies
             ? await SiloTlsCertificateManager.OpenAsync(copies, TimeProvider.System)
-            : await SiloTlsCertificateManager.OpenAsync(connectionString, orleans.DataSource, TimeProvider.System, cancellationToken);
+            : await SiloTlsCertificateManager.OpenAsync(connectionString, orleans.Login, TimeProvider.System, cancellationToken);
         return (Apply(keys, options, log), keys);
     }
 
@@ -75,12 +76,12 @@ internal static class AutomaticOrleansTlsSetup
     /// overwritten, and concurrent callers get the same result.
     /// </summary>
     /// <returns>Whether the cluster uses the keys.</returns>
-    internal static async Task<bool> DecideAsync(NpgsqlDataSource tables, bool wanted, CancellationToken cancellationToken)
+    internal static async Task<bool> DecideAsync(ConnectionSource tables, bool wanted, CancellationToken cancellationToken)
     {
         // Store the decision as a row of the OrleansQuery table, where Orleans ignores unknown keys. With a new table,
         // a dump from an earlier version could not be restored. "pg_restore --clean" cannot drop a schema if the schema
         // contains a table that is not in the dump.
-        await using NpgsqlCommand decide = tables.CreateCommand(
+        await using PooledCommand decide = tables.CreateCommand(
             """
             INSERT INTO coordinator_orleans.OrleansQuery AS stored (QueryKey, QueryText)
             VALUES ('CoordinatorAutomaticKeys', ($1 AND NOT EXISTS (SELECT FROM coordinator_orleans.membership))::text)

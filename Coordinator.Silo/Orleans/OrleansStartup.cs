@@ -1,10 +1,10 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
-using Npgsql;
 
 namespace Coordinator.Silo.Orleans;
 
@@ -53,7 +53,7 @@ internal static class OrleansStartup
                 await membership.OpenAsync(log, cancellationToken);
                 return await AutomaticOrleansTlsSetup.SecureAsync(membership.Original.Source, connectionString, options, log, cancellationToken);
             }
-            await using NpgsqlDataSource tables = await OrleansHost.OpenTablesAsync(connectionString, log, cancellationToken);
+            await using ConnectionSource tables = await OrleansHost.OpenTablesAsync(connectionString, log, cancellationToken);
             if (await AdoNetMembershipTableSealer.IsSealedAsync(tables, options.Orleans.ClusterId, cancellationToken))
             {
                 throw new StartupException(

@@ -116,9 +116,9 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     [Fact]
     public async Task No_table_is_created_in_the_public_schema_by_a_connection_without_a_search_path()
     {
-        await using NpgsqlDataSource dropped = NpgsqlDataSource.Create(ConnectionString);
+        await using ConnectionSource dropped = new(ConnectionString, login: null, ConnectionProfile.Tables);
         await OrleansTables.InstallAsync(dropped, CancellationToken.None);
-        await using NpgsqlCommand count = dropped.CreateCommand("SELECT count(*) FROM pg_tables WHERE schemaname = 'public'");
+        await using PooledCommand count = dropped.CreateCommand("SELECT count(*) FROM pg_tables WHERE schemaname = 'public'");
         Assert.Equal(0L, await count.ExecuteScalarAsync());
     }
 
@@ -165,7 +165,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         builder.UseSslClientAuthenticationOptionsCallback(options => options.ClientCertificates = [shown]);
         await using NpgsqlDataSource application = builder.Build();
 
-        await using NpgsqlDataSource source = DataSourceFactory.Source(application.ConnectionString, application);
+        await using ConnectionSource source = new(application.ConnectionString, new DataSourceLogin(application), ConnectionProfile.Tables);
         await Assert.ThrowsAnyAsync<NpgsqlException>(async () => await source.OpenConnectionAsync());
 
         Assert.Equal(isTrusted ? "CN=shop" : null, await seen);

@@ -172,7 +172,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     public async Task Messages_in_the_message_table_are_delivered_in_order_even_without_a_PostgreSQL_notification()
     {
         InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
-        await using (NpgsqlDataSource tables = database.OpenTables())
+        await using (ConnectionSource tables = database.OpenTables())
             await OrleansTables.InstallAsync(tables, CancellationToken.None);
         TaskCompletionSource<MessageTableSocket> accepted = new();
         await using MessageTableTransport here = await MessageTableTransport.OpenAsync(database, accepted.SetResult, CancellationToken.None);
@@ -199,13 +199,12 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     [Fact]
     public async Task A_message_command_without_a_response_closes_the_connection_and_lengthens_the_timeout()
     {
-        await using NpgsqlDataSource source = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString }).OpenMessages();
+        await using ConnectionSource source = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString }).OpenMessages();
         AdaptiveTimeout timeout = new(TimeSpan.FromMilliseconds(100), WaitTimeout, TimeProvider.System);
-        await using NpgsqlConnection connection = source.CreateConnection();
-        await using MessageTableConnection shared = new(connection, timeout);
+        await using MessageTableConnection shared = new(source, timeout);
         await shared.OpenAsync(CancellationToken.None);
         Task listening = shared.ListenAsync();
-        await using NpgsqlCommand sleep = new("SELECT pg_sleep(600)", connection);
+        await using NpgsqlCommand sleep = new("SELECT pg_sleep(600)", shared.Connection);
 
         await Assert.ThrowsAsync<TimeoutException>(() => shared.UseAsync(_ => sleep.ExecuteNonQueryAsync(), CancellationToken.None));
 
@@ -217,7 +216,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     public async Task Sending_on_a_conversation_that_has_ended_closes_the_socket()
     {
         InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
-        await using (NpgsqlDataSource tables = database.OpenTables())
+        await using (ConnectionSource tables = database.OpenTables())
             await OrleansTables.InstallAsync(tables, CancellationToken.None);
         await using MessageTableTransport here = await MessageTableTransport.OpenAsync(database, _ => { }, CancellationToken.None);
         await using MessageTableTransport paused = await MessageTableTransport.OpenAsync(database, _ => { }, CancellationToken.None);

@@ -41,6 +41,29 @@ public sealed class LeaderServiceTests(InProcessGroupFixture group) : IClassFixt
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_campaign_that_fails_in_an_outage_does_not_wait_for_the_retry_delay_of_the_service()
+    {
+        await using LinkRelay relay = group.Relay();
+        relay.StopResponding();
+        RecordedLog log = new();
+        WorkerScript script = new();
+        using IHost host = await StartAsync(
+            "outage", script,
+            services => services.AddSingleton<ILoggerFactory>(log)
+                .Configure<CoordinatorClientOptions>(client => client.RequestTimeout = TimeSpan.FromSeconds(1)),
+            InProcessGroupFixture.AddressOf(relay), options: leader => leader.RetryDelay = leader.MaxRetryDelay = TimeSpan.FromHours(1));
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (!log.Lines.Any(line => line.Id == 4220))
+            await Task.Delay(20, timeout.Token);
+
+        relay.Speak();
+
+        Assert.True((await script.NextAsync()).Leadership.IsHeld);
+        await host.StopAsync();
+    }
+
+    [Fact]
     public async Task Another_instance_becomes_leader_when_a_leader_service_fails()
     {
         RecordedLog log = new();

@@ -3,10 +3,10 @@ using System.Net.Sockets;
 using Coordinator.GrainApi;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;
-using Npgsql;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Runtime;
@@ -41,7 +41,7 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
     public async Task An_owner_is_replaced_only_after_it_shows_no_sign_of_life_for_the_timeout()
     {
         string connectionString = Server.ConnectionString(await CreateDatabaseAsync());
-        await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
+        await using ConnectionSource tables = new(connectionString, login: null, ConnectionProfile.Tables);
         await OrleansTables.InstallAsync(tables, CancellationToken.None);
         FrozenTimeProvider time = new();
         ISiloStatusOracle silos = Running[0].Get<ISiloStatusOracle>();
@@ -79,7 +79,7 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
     [Fact]
     public async Task A_stopping_owner_releases_the_claims_of_its_dead_silos_but_not_of_its_other_silos()
     {
-        await using NpgsqlDataSource tables = OrleansTables.Source(Server.ConnectionString(await CreateDatabaseAsync()), application: null);
+        await using ConnectionSource tables = new(Server.ConnectionString(await CreateDatabaseAsync()), login: null, ConnectionProfile.Tables);
         await OrleansTables.InstallAsync(tables, CancellationToken.None);
         ISiloStatusOracle silos = Running[0].Get<ISiloStatusOracle>();
         DatabaseOwnership Create(string cluster) =>
@@ -102,7 +102,7 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
     [Fact]
     public async Task A_check_that_keeps_failing_is_reported_until_it_succeeds()
     {
-        await using NpgsqlDataSource tables = OrleansTables.Source(Server.ConnectionString(await CreateDatabaseAsync()), application: null);
+        await using ConnectionSource tables = new(Server.ConnectionString(await CreateDatabaseAsync()), login: null, ConnectionProfile.Tables);
         ISiloStatusOracle silos = Running[0].Get<ISiloStatusOracle>();
         DatabaseOwnership ownership = new(new(tables, "blue", silos.SiloAddress), Options(), silos, NullLogger.Instance);
         using CancellationTokenSource stopping = new();

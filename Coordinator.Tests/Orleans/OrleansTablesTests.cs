@@ -1,4 +1,5 @@
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Orleans;
@@ -79,7 +80,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
         bool clusterExists, bool wanted, bool expected)
     {
         string database = await server.CreateDatabaseAsync();
-        await using NpgsqlDataSource tables = OrleansTables.Source(server.ConnectionString(database), application: null);
+        await using ConnectionSource tables = new(server.ConnectionString(database), login: null, ConnectionProfile.Tables);
         await OrleansTables.InstallAsync(tables, CancellationToken.None);
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync();
         if (clusterExists)
@@ -98,7 +99,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
         string configured, bool clusterExists, string expected)
     {
         string connectionString = server.ConnectionString(await server.CreateDatabaseAsync());
-        await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
+        await using ConnectionSource tables = new(connectionString, login: null, ConnectionProfile.Tables);
         await OrleansTables.InstallAsync(tables, CancellationToken.None);
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync();
         if (clusterExists)
@@ -124,11 +125,11 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     [Fact]
     public async Task A_starting_server_creates_only_the_tables_of_the_last_release()
     {
-        await using NpgsqlDataSource tables = OrleansTables.Source(server.ConnectionString(await server.CreateDatabaseAsync()), application: null);
+        await using ConnectionSource tables = new(server.ConnectionString(await server.CreateDatabaseAsync()), login: null, ConnectionProfile.Tables);
         await OrleansTables.InstallAsync(tables, CancellationToken.None);
         await AutomaticOrleansTlsSetup.DecideAsync(tables, wanted: true, CancellationToken.None);
 
-        await using NpgsqlCommand read = tables.CreateCommand(
+        await using PooledCommand read = tables.CreateCommand(
             "SELECT string_agg(tablename, ' ' ORDER BY tablename) FROM pg_tables WHERE schemaname = 'coordinator_orleans'");
         Assert.Equal(
             "activation grain_state instance_keeper instance_key instance_message member membership orleansquery peer_witness reminder",

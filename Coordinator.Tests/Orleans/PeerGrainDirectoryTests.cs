@@ -1,8 +1,8 @@
 using System.Net;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Coordinator.Tests.Postgres;
-using Npgsql;
 using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
@@ -13,7 +13,7 @@ public sealed class PeerGrainDirectoryTests(PostgresServer server) : IClassFixtu
     [Fact]
     public async Task The_first_activation_stays_registered_until_it_or_its_silo_is_unregistered()
     {
-        await using NpgsqlDataSource tables = OrleansTables.Source(server.ConnectionString(await server.CreateDatabaseAsync()), application: null);
+        await using ConnectionSource tables = new(server.ConnectionString(await server.CreateDatabaseAsync()), login: null, ConnectionProfile.Tables);
         await OrleansTables.InstallAsync(tables, CancellationToken.None);
         PeerGrainDirectory directory = new(tables, "blue");
         GrainAddress first = OnPort(1), second = OnPort(2);

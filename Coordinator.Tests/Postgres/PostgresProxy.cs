@@ -12,13 +12,12 @@ public sealed class PostgresProxy : IAsyncDisposable
 {
     private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
     private readonly ConcurrentQueue<Link> _links = new();
-    private readonly string _serverSocket;
     private readonly Task _accepting;
 
     /// <param name="port">The port to listen on, or 0 to use a free port.</param>
     public PostgresProxy(string serverSocket, int port = 0)
     {
-        _serverSocket = serverSocket;
+        ServerSocket = serverSocket;
         _listener.Bind(new IPEndPoint(IPAddress.Loopback, port));
         _listener.Listen();
         Port = ((IPEndPoint)_listener.LocalEndPoint!).Port;
@@ -26,6 +25,9 @@ public sealed class PostgresProxy : IAsyncDisposable
     }
 
     public int Port { get; }
+
+    /// <summary>The socket of the server that new connections reach.</summary>
+    public string ServerSocket { get; set; }
 
     /// <summary>The number of connections that clients have opened.</summary>
     public int Connections => _links.Count;
@@ -95,7 +97,7 @@ public sealed class PostgresProxy : IAsyncDisposable
                 var server = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
                 try
                 {
-                    await server.ConnectAsync(new UnixDomainSocketEndPoint(_serverSocket));
+                    await server.ConnectAsync(new UnixDomainSocketEndPoint(ServerSocket));
                     // Register the connection before any data flows, so that it is included when a test holds or cuts
                     // the open connections.
                     var link = new Link(client, server);

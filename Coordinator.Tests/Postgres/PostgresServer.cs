@@ -252,6 +252,14 @@ public sealed class PostgresServer : IAsyncLifetime
         await primary.StartAsync();
     }
 
+    /// <summary>Runs <c>ALTER SYSTEM</c>, and waits until all sessions have been signaled to apply it.</summary>
+    public async Task ReconfigureAsync(string change)
+    {
+        await ExecuteAsync($"ALTER SYSTEM {change}");
+        await ExecuteAsync("SELECT pg_reload_conf()");
+        await (await ConnectAsync("postgres")).DisposeAsync();
+    }
+
     /// <summary>Runs a statement in the maintenance database.</summary>
     public async Task ExecuteAsync(string sql)
     {

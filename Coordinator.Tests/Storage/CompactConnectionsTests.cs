@@ -92,10 +92,11 @@ public sealed class CompactConnectionsTests(PostgresServer server) : StorageTest
 
     private async Task QueryThroughNewSourceAsync()
     {
-        await using NpgsqlDataSource source = DataSourceFactory.Source(Server.ConnectionString(Database), application: null);
-        await using NpgsqlCommand command = source.CreateCommand("SELECT 1");
+        await using ConnectionSource source = new(Server.ConnectionString(Database), login: null, ConnectionProfile.Tables);
+        await using NpgsqlConnection connection = await source.OpenConnectionAsync();
+        await using NpgsqlCommand command = new("SELECT 1", connection);
         await command.ExecuteNonQueryAsync();
-        await using NpgsqlBatch batch = source.CreateBatch();
+        await using NpgsqlBatch batch = connection.CreateBatch();
         batch.BatchCommands.Add(new NpgsqlBatchCommand("SELECT 1"));
         await batch.ExecuteNonQueryAsync();
     }

@@ -35,8 +35,7 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
     public async Task A_command_that_times_out_opens_no_connection_for_a_cancel_request()
     {
         PostgresProxy proxy = StartProxy();
-        await using NpgsqlDataSource source = DataSourceFactory.Source(
-            DataSourceFactory.Build(Options(proxy.Port)), application: null, PostgresSessionConfigurator.InitializeAsync);
+        await using ConnectionSource source = new(Options(proxy.Port).ConnectionString, login: null, ConnectionProfile.Storage);
         await using NpgsqlConnection connection = await source.OpenConnectionAsync();
         await using NpgsqlCommand command = new("SELECT 1", connection) { CommandTimeout = 1 };
         proxy.HoldRequests();
@@ -45,6 +44,7 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
 
         Assert.IsType<TimeoutException>(error.InnerException);
         Assert.Equal(1, proxy.Connections);
+        Assert.False(source.Route.HasSentCancelRequest);
     }
 
     [Fact]

@@ -141,14 +141,14 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     {
         await Server.StopAsync();
         TaskCompletionSource waits = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using NpgsqlDataSource source = OrleansTables.Source(Options().ConnectionString, application: null);
+        await using ConnectionSource source = new(Options().ConnectionString, login: null, ConnectionProfile.Tables);
         Task installing = OrleansTables.InstallAsync(source, CancellationToken.None, new RecordedLog(_ => waits.TrySetResult()));
         Assert.Same(waits.Task, await Task.WhenAny(waits.Task, installing));
 
         await Server.StartAsync();
 
         await installing;
-        await using NpgsqlCommand query = source.CreateCommand("SELECT count(*) > 0 FROM coordinator_orleans.OrleansQuery");
+        await using PooledCommand query = source.CreateCommand("SELECT count(*) > 0 FROM coordinator_orleans.OrleansQuery");
         Assert.Equal(true, await query.ExecuteScalarAsync());
     }
 
@@ -170,7 +170,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     {
         string file = Path.GetTempFileName();
         NpgsqlConnectionStringBuilder login = new(Options().ConnectionString) { Username = "renewed", Password = null, Passfile = file };
-        await using NpgsqlDataSource source = OrleansTables.Source(login.ConnectionString, application: null);
+        await using ConnectionSource source = new(login.ConnectionString, login: null, ConnectionProfile.Tables);
         await ExecuteAsync("CREATE ROLE renewed LOGIN");
         try
         {

@@ -176,7 +176,7 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
     {
         PgBouncer pooler = await StartPoolerAsync(settings: "client_login_timeout = 0.3");
         TaskCompletionSource waits = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using NpgsqlDataSource source = OrleansTables.Source(pooler.ConnectionString(Database), application: null);
+        await using ConnectionSource source = new(pooler.ConnectionString(Database), login: null, ConnectionProfile.Tables);
         await Server.StopAsync();
         Task installing = OrleansTables.InstallAsync(source, CancellationToken.None, new RecordedLog(_ => waits.TrySetResult()));
         Assert.Same(waits.Task, await Task.WhenAny(waits.Task, installing));

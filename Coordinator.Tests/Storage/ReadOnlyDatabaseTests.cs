@@ -6,7 +6,6 @@ using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
@@ -64,8 +63,8 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         await green.ExecuteAsync($"CREATE DATABASE {Database}");
         await green.ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
         string hosts = Server.ConnectionString(Database, $"{Server.SocketFolder},{green.SocketFolder}");
-        await using NpgsqlDataSource login = NpgsqlDataSource.Create(hosts);
-        PeerDatabase database = await OpenBootstrappedAsync(Options() with { ConnectionString = hosts, DataSource = login, CheckInterval = Often });
+        ConfiguredLogin login = new(hosts, () => null, NullLogger.Instance);
+        PeerDatabase database = await OpenBootstrappedAsync(Options() with { ConnectionString = hosts, Login = login, CheckInterval = Often });
         LoadedPeer peer = await ActivateAsync(database);
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
         Assert.NotNull(await database.ReadEpochsAsync());
@@ -119,9 +118,9 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         await OrleansTables.InstallAsync(Server.ConnectionString(Database), CancellationToken.None);
         await OrleansTables.InstallAsync(green.ConnectionString(Database), CancellationToken.None);
         string hosts = Server.ConnectionString(Database, $"{Server.SocketFolder},{green.SocketFolder}");
-        await using NpgsqlDataSource login = NpgsqlDataSource.Create(hosts);
+        ConfiguredLogin login = new(hosts, () => null, NullLogger.Instance);
         await using DurabilityMarkerTable table = new(
-            Options() with { ConnectionString = hosts, DataSource = login }, isOnSameServer: true, TimeProvider.System, NullLogger.Instance);
+            Options() with { ConnectionString = hosts, Login = login }, isOnSameServer: true, TimeProvider.System, NullLogger.Instance);
         Guid storageId = Guid.NewGuid();
         IDurabilityMarker row = table.Of(Key(1), storageId);
         await row.WriteAsync(new StorageWitness(new StorageMark(storageId, 1, 0), default), CancellationToken.None).WaitAsync(WaitTimeout);

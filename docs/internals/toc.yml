@@ -6,6 +6,8 @@
   href: storage.md
 - name: Hosts
   href: hosts.md
+- name: Dependency internals
+  href: dependencies.md
 - name: How it is tested
   href: testing.md
 - name: Failure matrix

@@ -14,7 +14,7 @@ internal sealed class OrleansGroupOptionsReader(
     Action<InstanceOptions, IConfiguration> connect, Func<OrleansGroupOptions, OrleansGroupOptions>? configure, IHostEnvironment? environment)
 {
     public static InstanceOptions DatabaseOf(OrleansGroupOptions options) =>
-        new() { ConnectionString = options.ConnectionString, DataSource = options.DataSource };
+        new() { ConnectionString = options.ConnectionString, Login = options.Login };
 
     public OrleansGroupOptions Read(IConfiguration configuration, ILogger log)
     {
@@ -22,7 +22,7 @@ internal sealed class OrleansGroupOptionsReader(
         connect(storage, configuration);
         CoordinatorSectionBinder section = new(configuration);
         section.BindStorage(storage, environment);
-        InstanceDatabase database = InstanceDatabase.Of(storage);
+        InstanceDatabase database = InstanceDatabase.Of(storage, log);
         OrleansGroupOptions options = new()
         {
             ConnectionString = database.ConnectionString,
@@ -36,7 +36,7 @@ internal sealed class OrleansGroupOptionsReader(
         section.LogProblems(log);
         options = configure?.Invoke(options) ?? options;
         options.Validate();
-        // The data source supplies the credentials only for its own database.
-        return options.ConnectionString == database.ConnectionString ? options with { DataSource = database.DataSource } : options;
+        // The credentials apply only to their own database.
+        return options.ConnectionString == database.ConnectionString ? options with { Login = database.Login } : options;
     }
 }

@@ -47,7 +47,7 @@ internal static class InApplicationRegistration
 
     public static void ReadConnectionString(InstanceOptions options, IConfiguration configuration, string name)
     {
-        options.ConnectionString = configuration.GetConnectionString(name) ?? "";
+        options.ConnectionString = options.ConfiguredConnectionString = configuration.GetConnectionString(name) ?? "";
         options.ReadAgain = () => configuration.GetConnectionString(name);
     }
 

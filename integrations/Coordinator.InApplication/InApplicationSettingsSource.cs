@@ -78,7 +78,10 @@ internal sealed class InApplicationSettingsSource(Func<InstanceOptions> read, IS
             try
             {
                 InstanceDatabase[] databases =
-                    [.. ReadPeerDatabases().Select(peer => new InstanceOptions { ConnectionString = peer }).DefaultIfEmpty(read()).Select(InstanceDatabase.Of)];
+                [
+                    .. ReadPeerDatabases().Select(peer => new InstanceOptions { ConnectionString = peer }).DefaultIfEmpty(read())
+                        .Select(options => InstanceDatabase.Of(options)),
+                ];
                 return await StoredStateReader.ReadGroupsAsync(databases, timeout, connecting.Token);
             }
             // The caller handles every failure like an outage, so that a cache file can replace the database.

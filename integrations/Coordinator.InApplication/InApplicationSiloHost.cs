@@ -68,7 +68,7 @@ internal sealed class InApplicationSiloHost(
 
     private Task Runs => Volatile.Read(ref _runs) ?? Task.CompletedTask;
 
-    private InstanceDatabase Database => _database ??= InstanceDatabase.Of(options.Value);
+    private InstanceDatabase Database => _database ??= InstanceDatabase.Of(options.Value, _log);
 
     /// <summary>
     /// Waits for a running silo and opens a connection to it for the application's client. The first call starts the

@@ -106,7 +106,7 @@ internal sealed class InstanceAvailabilityTracker(OutageSignal outage, bool isRe
         {
             while (true)
             {
-                if (running.IsReady)
+                if (running.IsReady && !running.HasDatabaseOutage)
                 {
                     if (!hasJoined)
                         Join(running);

@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 using Npgsql;
 
 namespace Coordinator.Installation.Postgres;
@@ -175,9 +176,8 @@ internal sealed class PrivatePostgres : IDisposable
 
     private static async Task CreateDatabaseAsync(string connectionString, CancellationToken cancellationToken)
     {
-        NpgsqlConnectionStringBuilder unpooled = new(connectionString) { Pooling = false };
-        await using NpgsqlConnection connection = new(unpooled.ConnectionString);
-        await connection.OpenAsync(cancellationToken);
+        await using ConnectionSource source = new(connectionString, login: null, ConnectionProfile.SingleUse);
+        await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
         await using NpgsqlCommand find = new("SELECT 1 FROM pg_database WHERE datname = $1", connection)
         {
             Parameters = { new() { Value = PostgresAddress.Database } },

@@ -32,9 +32,8 @@ public static class SurvivorReader
     public static async Task<SurvivingDatabase> ReadAsync(
         string source, string connectionString, CancellationToken cancellationToken)
     {
-        var settings = new NpgsqlConnectionStringBuilder(connectionString) { Pooling = false, CommandTimeout = 0, MaxAutoPrepare = 0 };
-        await using var connection = new NpgsqlConnection(settings.ConnectionString);
-        await connection.OpenAsync(cancellationToken);
+        await using ConnectionSource database = new(connectionString, login: null, ConnectionProfile.Inspection with { CommandSeconds = 0 });
+        await using NpgsqlConnection connection = await database.OpenConnectionAsync(cancellationToken);
         await RequireUnusedAsync(connection, source, MaxIdleTime, cancellationToken);
         return await ReadInUseAsync(source, connection, verifiesAll: true, cancellationToken)
             ?? throw new RecoveryException($"{source} does not contain a cluster.");

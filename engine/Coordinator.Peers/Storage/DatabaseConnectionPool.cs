@@ -25,9 +25,9 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     /// <summary>How long a rejected connection is reported. This period covers several attempts to reconnect.</summary>
     private static readonly TimeSpan RejectionLifetime = TimeSpan.FromSeconds(15);
 
-    private readonly NpgsqlDataSource _source;
+    private readonly ConnectionSource _source;
     private readonly DatabaseReconnectBackoff _reconnection;
-    private readonly SemaphoreSlim _shared = new(DataSourceFactory.MaxShared);
+    private readonly SemaphoreSlim _shared = new(ConnectionProfile.MaxShared);
     private readonly SemaphoreSlim _checking = new(1);
     private readonly PeerThreads? _commands;
     private readonly SingleThreadContext? _background;
@@ -42,10 +42,10 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
 
     public DatabaseConnectionPool(PeerDatabaseOptions options, TimeProvider time)
     {
-        string connectionString = DataSourceFactory.Build(options);
-        Outage = new DatabaseOutageTracker(connectionString, time);
+        string connectionString = DataSourceFactory.Validate(options);
+        _source = new ConnectionSource(connectionString, options.Login, ConnectionProfile.Storage, VerifyAsync);
+        Outage = new DatabaseOutageTracker(connectionString, time, Route);
         SlowDatabaseDetector = new SlowDatabaseDetector(Outage.Name, time);
-        _source = DataSourceFactory.Source(connectionString, options.DataSource, VerifyAsync);
         _reconnection = new DatabaseReconnectBackoff(
             options.ReconnectDelayMin, options.ReconnectDelayMax, options.IsCompact ? DedicatedThreadTimeProvider.For(time) : time);
         if (options.IsCompact)
@@ -58,6 +58,8 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
         Reads = new AdaptiveTimeout(options.WriteTimeout, options.CommandTimeout, time);
         CheckInterval = options.CheckInterval;
     }
+
+    public DatabaseRoute Route => _source.Route;
 
     public DatabaseOutageTracker Outage { get; }
 
@@ -108,7 +110,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     /// </summary>
     public void Discard()
     {
-        _source.Clear();
+        _source.Reconnect();
         Interlocked.Increment(ref _generation);
     }
 
@@ -123,7 +125,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     {
         if (failure is not TimeoutException)
             return;
-        _source.Clear();
+        _source.Reconnect();
         Interlocked.Exchange(ref _onlyShared, null)?.Dispose();
     }
 
@@ -296,7 +298,6 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     private async Task VerifyAsync(NpgsqlConnection connection)
     {
         IsLocal = NpgsqlSocketAccessor.IsLocal(connection);
-        await PostgresSessionConfigurator.InitializeAsync(connection);
         if (_showsPresence)
             await ServerPresenceLock.AcquireAsync(connection);
         PostgresDurabilitySettings settings = await PostgresDurabilitySettings.ReadAsync(connection);

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using Coordinator.Peers.Storage;
 using Npgsql;
 
 namespace Coordinator.Grains.Storage;
@@ -11,10 +12,8 @@ public static class DatabaseContents
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<bool> HasClusterAsync(string connectionString)
     {
-        NpgsqlConnectionStringBuilder settings = ConnectionStringReader.Read(connectionString);
-        settings.Pooling = false;
-        await using NpgsqlConnection connection = new(settings.ConnectionString);
-        await connection.OpenAsync();
+        await using ConnectionSource source = new(connectionString, login: null, ConnectionProfile.Inspection);
+        await using NpgsqlConnection connection = await source.OpenConnectionAsync();
         await using NpgsqlCommand look = new(
             "SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname IN ('coordinator', 'coordinator_orleans'))", connection);
         return (bool)(await look.ExecuteScalarAsync())!;

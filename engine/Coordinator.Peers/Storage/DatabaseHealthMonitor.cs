@@ -32,6 +32,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
     private volatile TaskCompletionSource<long> _requestedAt = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private string? _warnedBy;
     private bool _hasWarnedOfFsync;
+    private bool _hasWarnedOfCancel;
 
     public DatabaseHealthMonitor(
         DatabaseConnectionPool connections, PeerDatabaseOptions options, Action<DatabaseHealth> changed, ILogger log)
@@ -42,6 +43,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         _log = log;
         _standbys = new StandbyMvccSnapshotAgeEstimator(connections.Time);
         _health = new DatabaseHealth(connections.Time.GetUtcNow(), true, [], null, false);
+        connections.Outage.Changed += CheckIfBlocked;
         _loop = connections.RunInBackground(RunAsync);
     }
 
@@ -55,6 +57,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        _connections.Outage.Changed -= CheckIfBlocked;
         await _stopping.CancelInCallerContextAsync();
         await _loop;
         _stopping.Dispose();
@@ -74,7 +77,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
                 Apply(await CheckAsync());
                 EndRequest();
                 LogServerWarning();
-                bool isInOrder = _health is { Available: true, Refusals.Count: 0 };
+                bool isInOrder = _health is { Available: true, Refusals.Count: 0 } && !_connections.Outage.IsBlocked;
                 timer.Period = !isInOrder && FaultInterval < _options.CheckInterval ? FaultInterval : _options.CheckInterval;
                 if (tick.IsCompleted)
                     tick = TickAsync();
@@ -84,6 +87,12 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
         }
+    }
+
+    private void CheckIfBlocked()
+    {
+        if (_connections.Outage.IsBlocked)
+            RequestCheck();
     }
 
     private void EndRequest() => _requestedAt = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -116,6 +125,14 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         if (settings.IsReadOnly)
         {
             _connections.Discard();
+        }
+
+        if (_connections.Route.WriteBlocker is not null && !settings.IsReadOnly)
+            _connections.Route.WriteBlocker = (await PostgresServerState.ReadAsync(connection)).WriteBlocker;
+        if (_connections.Route.HasSentCancelRequest && !_hasWarnedOfCancel)
+        {
+            _hasWarnedOfCancel = true;
+            StorageLogMessages.CancelRequestSent(_log, typeof(NpgsqlConnection).Assembly.GetName().Version);
         }
 
         if (_options.AllowFsyncOff && !settings.IsCrashSafe && !_hasWarnedOfFsync)

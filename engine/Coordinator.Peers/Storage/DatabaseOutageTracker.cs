@@ -15,7 +15,7 @@ namespace Coordinator.Peers.Storage;
 /// Invariants: an outage is logged once when it starts and once when it ends, however many operations fail. The
 /// description never contains credentials.
 /// </remarks>
-internal sealed class DatabaseOutageTracker(string connectionString, TimeProvider time)
+internal sealed class DatabaseOutageTracker(string connectionString, TimeProvider time, DatabaseRoute? route = null)
 {
     private const string Separator = " is unavailable: ";
 
@@ -28,16 +28,20 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
     private readonly Dictionary<long, long> _warnedAt = [];
     private volatile string? _description;
     private volatile string? _fullDisk;
+    private volatile string? _blocked;
     private long _since;
 
     /// <summary>Occurs when <see cref="Problem"/> changes. A handler must not block.</summary>
     public event Action? Changed;
 
     /// <summary>
-    /// Describes a full disk or else the outage. A full disk is reported until a write succeeds, because reads still
-    /// work, or PostgreSQL stops and later errors no longer name the cause.
+    /// Describes a full disk, blocked commits or else the outage. A full disk is reported until a write succeeds,
+    /// because reads still work, or PostgreSQL stops and later errors no longer name the cause.
     /// </summary>
-    public string? Problem => _fullDisk ?? _description;
+    public string? Problem => _fullDisk ?? _blocked ?? _description;
+
+    /// <summary>Whether an operation has failed on a database that responds but cannot commit.</summary>
+    public bool IsBlocked => _blocked is not null;
 
     /// <summary>The host, port and name of the database.</summary>
     public string Name { get; } = NameOf(connectionString);
@@ -95,6 +99,7 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
     {
         if (failure is PostgresException { SqlState: PostgresErrorCodes.DiskFull } full)
             SetFullDisk($"Database {Name}{Separator}Its disk is full ({full.MessageText}). Free up space or enlarge the disk.");
+        UpdateBlocked(log);
         if (!IsOutage(failure))
             return false;
         Begin(log, failure);
@@ -104,6 +109,7 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
     /// <summary>Starts an outage, or updates the cause of the current outage.</summary>
     public void Begin(ILogger log, Exception failure)
     {
+        UpdateBlocked(log);
         string reason = ConnectionPoolerErrorClassifier.Explain(ReasonOf(failure), failure, Name);
         lock (_gate)
         {
@@ -124,13 +130,16 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
     public void EndByWrite(ILogger log)
     {
         SetFullDisk(null);
+        route?.WriteBlocker = null;
         End(log);
     }
 
-    /// <summary>Reports that the database has responded.</summary>
+    /// <summary>Reports that the database has responded. The outage continues while commits are blocked.</summary>
     public void End(ILogger log)
     {
-        if (_description is null)
+        if (Problem is not null)
+            UpdateBlocked(log);
+        if (_description is null || IsBlocked)
             return;
         lock (_gate)
         {
@@ -139,6 +148,16 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
             _description = null;
             StorageLogMessages.DatabaseAvailable(log, Name, DurationFormat.Of(time.GetElapsedTime(_since)));
         }
+        Changed?.Invoke();
+    }
+
+    private void UpdateBlocked(ILogger log)
+    {
+        string? reason = route?.WriteBlocker, description = reason is null ? null : $"Database {Name}{Separator}{reason}.";
+        if (Interlocked.Exchange(ref _blocked, description) == description)
+            return;
+        if (reason is not null)
+            StorageLogMessages.WritesBlocked(log, Name, reason);
         Changed?.Invoke();
     }
 

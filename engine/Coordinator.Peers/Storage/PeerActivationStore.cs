@@ -60,6 +60,7 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
             ActivationResult result = await TakeOverAndLoadAsync(key, takeOver, cancellationToken);
             if (result is ActivationResult.Activated { Peer: var peer })
             {
+                connections.Route.WriteBlocker = null;
                 connections.Outage.End(log);
                 StorageLogMessages.Activated(log, key, peer.Epoch, owner, peer.HardState.Term.Value, peer.Entries.Count);
                 await schema.TakeAsync(peer).WaitAsync(cancellationToken);

@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Peers.Storage;
-using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
@@ -24,11 +23,10 @@ public sealed record PeerDatabaseOptions
     public required string ConnectionString { get; init; }
 
     /// <summary>
-    /// The application's data source for the same connection string, or <see langword="null"/>. Coordinator's
-    /// connections reuse the credentials of this data source. If the data source lists several hosts, the hosts must be
-    /// replicas of one server.
+    /// The application's credentials, or <see langword="null"/> to use those in the connection string. Only an
+    /// application can list several hosts, which must be replicas of one server.
     /// </summary>
-    internal NpgsqlDataSource? DataSource { get; init; }
+    internal DatabaseLogin? Login { get; init; }
 
     /// <summary>
     /// Whether to use at most three connections. Writes and epoch reads keep a connection each, and all other commands

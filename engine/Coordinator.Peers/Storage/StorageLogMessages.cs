@@ -107,4 +107,18 @@ internal static partial class StorageLogMessages
 
     [LoggerMessage(2026, LogLevel.Debug, "Postponed a schema migration for a minute: {Reason}")]
     public static partial void SchemaMigrationPostponed(ILogger log, string reason);
+
+    [LoggerMessage(3080, LogLevel.Warning, "Database {Database} responds but cannot commit: {Reason}")]
+    public static partial void WritesBlocked(ILogger log, string database, string reason);
+
+    [LoggerMessage(3081, LogLevel.Warning, "Npgsql {Version} sent a cancel request that Coordinator could not prevent. Stored data is safe, "
+        + "but a database failover can take longer. Update the Coordinator packages, or use an earlier version of Npgsql")]
+    public static partial void CancelRequestSent(ILogger log, Version? version);
+
+    [LoggerMessage(3082, LogLevel.Warning,
+        "The connection string now names {Configured}. Coordinator keeps using {Current} and its current user until you restart the application")]
+    public static partial void AddressNeedsRestart(ILogger log, string configured, string current);
+
+    [LoggerMessage(3083, LogLevel.Warning, "The connection string has changed, but Coordinator keeps the previous login. {Reason}")]
+    public static partial void ConnectionStringIgnored(ILogger log, string reason);
 }

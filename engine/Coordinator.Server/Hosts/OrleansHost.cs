@@ -5,13 +5,13 @@ using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Access;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
-using Npgsql;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -87,9 +87,9 @@ internal sealed class OrleansHost : SiloHost
     }
 
     /// <summary>Creates Orleans' tables if they are missing. The caller disposes the data source.</summary>
-    public static async Task<NpgsqlDataSource> OpenTablesAsync(string connectionString, ILogger log, CancellationToken cancellationToken)
+    public static async Task<ConnectionSource> OpenTablesAsync(string connectionString, ILogger log, CancellationToken cancellationToken)
     {
-        NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
+        ConnectionSource tables = new(connectionString, login: null, ConnectionProfile.Tables);
         try
         {
             await OrleansTables.InstallAsync(tables, cancellationToken, log);
@@ -301,7 +301,7 @@ internal sealed class OrleansHost : SiloHost
             silo.UseCoordinator(new OrleansGroupOptions
             {
                 ConnectionString = connectionString,
-                DataSource = orleans.DataSource,
+                Login = orleans.Login,
                 Tables = orleans.Tables,
                 Membership = orleans.Membership,
                 IsCompact = options.IsCompact,

@@ -1,4 +1,5 @@
 using Coordinator.InApplication;
+using Coordinator.Peers.Storage;
 using Npgsql;
 
 namespace Coordinator.Server.Instances;
@@ -17,7 +18,7 @@ internal sealed class ConnectionModeResolver(InstanceOptions options, ILogger lo
     /// Returns whether the instances communicate through the database. Only the first call overrides the choice of
     /// another instance, so that an instance that starts later can change the mode.
     /// </summary>
-    public async Task<bool> IsThroughDatabaseAsync(NpgsqlDataSource tables, bool isNewCluster, CancellationToken cancellationToken)
+    public async Task<bool> IsThroughDatabaseAsync(ConnectionSource tables, bool isNewCluster, CancellationToken cancellationToken)
     {
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
         if (options.ChosenConnections == InstanceConnections.ThroughDatabase)

@@ -18,7 +18,7 @@ namespace Coordinator.Server.Instances;
 /// </remarks>
 /// <param name="report">Receives the failure if an instance is running but has stayed unreachable.</param>
 internal sealed class DirectConnectionModeMonitor(
-    NpgsqlDataSource tables, SiloTlsCertificateManager keys, IPAddress own, Func<bool> isReady, Action<InstanceFailure> report, ILogger log)
+    ConnectionSource tables, SiloTlsCertificateManager keys, IPAddress own, Func<bool> isReady, Action<InstanceFailure> report, ILogger log)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 

@@ -1,25 +1,18 @@
-using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
 using Coordinator.Peers.Storage;
+using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 
 namespace Coordinator.Server.Instances;
 
-/// <summary>The application's database. Every new connection uses the data source's current credentials.</summary>
-/// <param name="ConnectionString">
-/// The connection string. If the password rotates, the connection string does not include it.
-/// </param>
-/// <param name="DataSource">
-/// The application's data source. If the application supplied only a connection string, Coordinator creates a data
-/// source that only provides the credentials.
-/// </param>
-internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSource DataSource)
+/// <summary>The application's database. Every new connection uses the current credentials.</summary>
+internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin Login)
 {
     private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(2);
 
     /// <summary>The instance's single connection to the Orleans tables, or null if no silo is running.</summary>
-    public NpgsqlDataSource? Tables { get; set; }
+    public ConnectionSource? Tables { get; set; }
 
     /// <summary>The connection of the <see cref="MessageTableTransport"/> while it is open, or null.</summary>
     public MessageTableConnection? Messages { get; set; }
@@ -27,20 +20,23 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     /// <summary>Receives the hints that an invitation from <c>coordctl</c> is waiting.</summary>
     public CoordctlConnectRequestSignal Invitations { get; } = new();
 
+    private DatabaseRoute Route => DatabaseRoute.Of(DataSourceFactory.Parse(ConnectionString));
+
     /// <summary>
     /// Creates an <see cref="InstanceDatabase"/> from the connection string or data source in the options.
     /// </summary>
     /// <exception cref="DatabaseRefusedException">The connection string is invalid.</exception>
-    public static InstanceDatabase Of(InstanceOptions options)
+    public static InstanceDatabase Of(InstanceOptions options, ILogger? log = null)
     {
         // Normalize the connection string with ConnectionStringReader, which also accepts a postgres:// URL.
         string connectionString = ConnectionStringReader.Read(options.DataSource?.ConnectionString ?? options.ConnectionString).ConnectionString;
         if (string.IsNullOrWhiteSpace(new NpgsqlConnectionStringBuilder(connectionString).Host))
             throw new DatabaseRefusedException("The connection string names no host. Use the format Host=…;Username=…;Password=…;Database=….");
-        // This data source only provides credentials and never connects. Until it is disposed, Npgsql's metrics keep it
-        // alive, together with the application's configuration.
-        using NpgsqlDataSource? credentials = options.DataSource is null ? Source(connectionString, options) : null;
-        return new InstanceDatabase(connectionString, options.DataSource ?? credentials!);
+        if (options.DataSource is { } application)
+            return new InstanceDatabase(connectionString, new DataSourceLogin(application));
+        // The configuration does not apply if the application's code has replaced the connection string.
+        Func<string?> read = options.ReadAgain is { } again && options.ConfiguredConnectionString == options.ConnectionString ? again : () => null;
+        return new InstanceDatabase(connectionString, options.Login ?? new ConfiguredLogin(options.ConnectionString, read, log ?? NullLogger.Instance));
     }
 
     /// <summary>
@@ -70,7 +66,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         Messages is { } messages ? messages.UseAsync(command, cancellationToken) : UseTablesAsync(command, cancellationToken);
 
     /// <summary>Tests the connection.</summary>
-    /// <returns>The error message, or null if the database is reachable.</returns>
+    /// <returns>The error message, or null if the database is reachable and can commit.</returns>
     public async Task<string?> FindFaultAsync(CancellationToken cancellationToken)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -79,17 +75,19 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         {
             try
             {
-                await PingAsync(limit.Token);
+                return await UseAsync(ReadBlockerAsync, limit.Token).WaitAsync(limit.Token);
             }
             catch (Exception e) when (!limit.IsCancellationRequested && (DatabaseConnectionPool.IsFault(e) || e is InvalidOperationException))
             {
                 // Try again, because a connection that broke earlier says nothing about the database now.
-                await UseTablesAsync(connection => Task.FromResult(true), limit.Token);
+                return await UseTablesAsync(ReadBlockerAsync, limit.Token).WaitAsync(limit.Token);
             }
-            return null;
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
+            // A heartbeat whose commit is blocked occupies the connection.
+            if (limit.IsCancellationRequested && Route.WriteBlocker is { } blocker)
+                return blocker;
             string reason = limit.IsCancellationRequested ? $"The database did not respond within {MaxResponse.TotalSeconds} s" : e.Message;
             return ConnectionPoolerErrorClassifier.Explain(reason, e, DatabaseOutageTracker.NameOf(ConnectionString));
         }
@@ -106,13 +104,13 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     /// </exception>
     public async Task CreateAsync(CancellationToken cancellationToken)
     {
-        NpgsqlConnectionStringBuilder server = new(ConnectionString) { Pooling = false };
+        NpgsqlConnectionStringBuilder server = new(ConnectionString);
         string name = new NpgsqlCommandBuilder().QuoteIdentifier(server.Database ?? server.Username ?? "");
         server.Database = "postgres";
-        await using NpgsqlDataSource source = DataSourceFactory.Source(server.ConnectionString, DataSource);
+        await using ConnectionSource source = new(server.ConnectionString, Login, ConnectionProfile.SingleUse);
         try
         {
-            await using NpgsqlCommand create = source.CreateCommand($"CREATE DATABASE {name}");
+            await using PooledCommand create = source.CreateCommand($"CREATE DATABASE {name}");
             await create.ExecuteNonQueryAsync(cancellationToken);
         }
         catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.DuplicateDatabase or PostgresErrorCodes.UniqueViolation)
@@ -129,20 +127,20 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
 
     private async Task<T> UseTablesAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
     {
-        NpgsqlDataSource? tables = Tables;
-        await using NpgsqlDataSource? temporary = tables is null ? OpenTables() : null;
+        ConnectionSource? tables = Tables;
+        await using ConnectionSource? temporary = tables is null ? OpenTables() : null;
         await using NpgsqlConnection connection = await (tables ?? temporary!).OpenConnectionAsync(cancellationToken);
-        return await command(connection);
+        return await (tables ?? temporary!).ObserveAsync(command(connection));
     }
 
-    private Task<int> PingAsync(CancellationToken cancellationToken) => UseAsync(
-        async connection =>
-        {
-            // Cancel only the wait, because canceling the command would close a connection that other commands need.
-            await using NpgsqlCommand ping = new("SELECT", connection);
-            return await ping.ExecuteNonQueryAsync(CancellationToken.None);
-        },
-        cancellationToken).WaitAsync(cancellationToken);
+    // The command cannot be canceled, because that would close a connection that other commands need.
+    private async Task<string?> ReadBlockerAsync(NpgsqlConnection connection)
+    {
+        PostgresServerState server = await PostgresServerState.ReadAsync(connection);
+        if (server.IsReadOnly)
+            Tables?.Reconnect();
+        return Route.WriteBlocker = server.WriteBlocker;
+    }
 
     private string Schemas()
     {
@@ -150,35 +148,9 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         return $"CREATE SCHEMA coordinator AUTHORIZATION {user}; CREATE SCHEMA coordinator_orleans AUTHORIZATION {user};";
     }
 
-    /// <summary>
-    /// Creates a data source that reads the current password from the configuration for each new connection.
-    /// </summary>
-    private static NpgsqlDataSource Source(string connectionString, InstanceOptions options)
-    {
-        NpgsqlDataSourceBuilder builder = new(connectionString);
-        if (builder.ConnectionStringBuilder.Password is not { Length: > 0 } first || options.ReadAgain is not { } read || read() != options.ConnectionString)
-        {
-            return DataSourceCredentialRegistry.Register(
-                DataSourceFactory.Source(connectionString, application: null), () => builder.ConnectionStringBuilder.Password);
-        }
-        string Password() => read() is { Length: > 0 } now ? ConnectionStringReader.Read(now).Password ?? first : first;
-        builder.ConnectionStringBuilder.Password = null;
-        builder.UsePasswordProvider(_ => Password(), (_, _) => ValueTask.FromResult(Password()));
-        return DataSourceCredentialRegistry.Register(builder.Build(), Password);
-    }
+    /// <summary>Creates the source of the single connection for the Orleans tables.</summary>
+    public ConnectionSource OpenTables() => new(ConnectionString, Login, ConnectionProfile.Heartbeats);
 
-    /// <summary>Opens a data source with a single connection for the Orleans tables.</summary>
-    public NpgsqlDataSource OpenTables() => OrleansTables.SingleSource(ConnectionString, DataSource);
-
-    /// <summary>
-    /// Opens an unpooled data source for the messages that instances exchange through the database. Commits do not wait
-    /// for the disk, because the table is unlogged.
-    /// </summary>
-    public NpgsqlDataSource OpenMessages()
-    {
-        PeerDatabaseOptions database = new() { ConnectionString = ConnectionString, DataSource = DataSource };
-        NpgsqlConnectionStringBuilder messages = DataSourceFactory.Parse(DataSourceFactory.Build(database));
-        messages.Pooling = false;
-        return DataSourceFactory.Source(messages.ConnectionString, DataSource, PostgresSessionConfigurator.InitializeAsync);
-    }
+    /// <summary>Creates the source for the messages that instances exchange through an unlogged table.</summary>
+    public ConnectionSource OpenMessages() => new(ConnectionString, Login, ConnectionProfile.Messages);
 }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Failover;
 using Coordinator.Server.Instances.WarmUp;
 using Coordinator.Server.Orleans;
@@ -20,7 +21,7 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <param name="modeChanged">Called when the instances have switched to communication through the database.</param>
 internal sealed class InstanceHeartbeatExchanger(
-    TimeSpan interval, NpgsqlDataSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
+    TimeSpan interval, ConnectionSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
     IClusterMembershipService membership, OrleansRaftGroupList groups, PeerDatabases databases, ILogger log)
     : IHeartbeatStore
 {
@@ -84,7 +85,7 @@ internal sealed class InstanceHeartbeatExchanger(
 
     /// <summary>Replaces the silo's own heartbeats and periodic reads of the membership table.</summary>
     public static void AddTo(
-        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, NpgsqlDataSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations,
+        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, ConnectionSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations,
         ILogger log)
     {
         TimeSpan interval = FailoverTimeouts.IntervalOf(timeout);
@@ -105,7 +106,7 @@ internal sealed class InstanceHeartbeatExchanger(
     {
         ClusterMembershipSnapshot known = membership.CurrentSnapshot;
         _exchangedAt = Stopwatch.GetTimestamp();
-        await using NpgsqlCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey, writer.IsSuspended);
+        await using PooledCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey, writer.IsSuspended);
         await using NpgsqlDataReader row = await exchange.ExecuteReaderAsync(cancellationToken);
         await row.ReadAsync(cancellationToken);
         int version = row[0] as int? ?? 0;
@@ -156,13 +157,13 @@ internal sealed class InstanceHeartbeatExchanger(
 
     private async Task<bool> TryMarkDeadAsync(MemberLivenessEvidence<SiloAddress> seen, int version, CancellationToken cancellationToken)
     {
-        await using NpgsqlCommand mark = CreateCommand(MarkDeadSql, seen.Member, version, seen.Heartbeat);
+        await using PooledCommand mark = CreateCommand(MarkDeadSql, seen.Member, version, seen.Heartbeat);
         return await mark.ExecuteNonQueryAsync(cancellationToken) > 0;
     }
 
-    private NpgsqlCommand CreateCommand(string sql, SiloAddress silo, params object[] values)
+    private PooledCommand CreateCommand(string sql, SiloAddress silo, params object[] values)
     {
-        NpgsqlCommand command = tables.CreateCommand(sql);
+        PooledCommand command = tables.CreateCommand(sql);
         foreach (object value in (object[])[own.ClusterId, silo.Endpoint.Address.ToString(), silo.Endpoint.Port, silo.Generation, .. values])
             command.Parameters.Add(new NpgsqlParameter { Value = value });
         return command;

@@ -1,4 +1,5 @@
 using System.Net;
+using Coordinator.Peers.Storage;
 using Npgsql;
 
 namespace Coordinator.InApplication;
@@ -28,6 +29,12 @@ public sealed class InstanceOptions
     /// password. Null if the connection string never changes.
     /// </summary>
     internal Func<string?>? ReadAgain { get; set; }
+
+    /// <summary>The first result of <see cref="ReadAgain"/>.</summary>
+    internal string? ConfiguredConnectionString { get; set; }
+
+    /// <summary>The credentials for <see cref="ConnectionString"/>, if they have already been resolved.</summary>
+    internal DatabaseLogin? Login { get; init; }
 
     /// <summary>
     /// Gets or sets the application's data source, which is used instead of <see cref="ConnectionString"/>.

@@ -10,7 +10,6 @@ using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
-using Npgsql;
 using Orleans.Configuration;
 
 namespace Coordinator.Server.Instances;
@@ -25,6 +24,9 @@ internal sealed record RunningSiloHost(SiloHost Host, Task<Guid> Bootstrapped, I
     public PrimaryStreamConnector? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryStreamConnector>();
 
     public bool IsReady => Bootstrapped.IsCompletedSuccessfully && (Host.IsReady || Route is { IsOverridden: true });
+
+    /// <summary>Whether a group reports that its database has failed. A route to the primary can still exist.</summary>
+    public bool HasDatabaseOutage => !Host.IsReady && Host.Groups.Any(group => !group.IsReady && group.FindOutage() is not null);
 
     /// <summary>The reason why the database recently rejected a connection of the peer, or null.</summary>
     public string? RecentRejection => Host.DatabaseHealth?.RecentRejection;
@@ -75,7 +77,7 @@ internal sealed class InstanceSiloRunner(
         using DataFolder? folder = shared is null ? null : DataFolder.OpenAdditional(shared).Folder;
         ServerOptions silo = ServerOptionsFor(folder, shared);
         MissingClusterPolicy guard = _guard ??= new MissingClusterPolicy(database, silo.DurabilityMarker, isResettable, _log);
-        await using NpgsqlDataSource tables = database.OpenTables();
+        await using ConnectionSource tables = database.OpenTables();
         await AdmitAsync(guard, tables);
         database.Tables = tables;
         using CancellationTokenSource lost = new(), ended = new();
@@ -106,7 +108,7 @@ internal sealed class InstanceSiloRunner(
         }
     }
 
-    private async Task AdmitAsync(MissingClusterPolicy guard, NpgsqlDataSource tables)
+    private async Task AdmitAsync(MissingClusterPolicy guard, ConnectionSource tables)
     {
         try
         {
@@ -123,7 +125,7 @@ internal sealed class InstanceSiloRunner(
         }
     }
 
-    private async Task RunHostsAsync(NpgsqlDataSource tables, ServerOptions silo, CancellationToken lost)
+    private async Task RunHostsAsync(ConnectionSource tables, ServerOptions silo, CancellationToken lost)
     {
         using QuietLoggerFactory quiet = new(loggers, isResettable);
         await using SiloTlsCertificateManager? keys =
@@ -148,7 +150,7 @@ internal sealed class InstanceSiloRunner(
         }
     }
 
-    private async Task<SiloTlsCertificateManager> OpenKeysAsync(NpgsqlDataSource tables)
+    private async Task<SiloTlsCertificateManager> OpenKeysAsync(ConnectionSource tables)
     {
         try
         {
@@ -168,7 +170,7 @@ internal sealed class InstanceSiloRunner(
     }
 
     /// <summary>Closes the connection that only the Orleans silo needs, after that silo has stopped.</summary>
-    private static async Task ReleaseAfterAsync(Task siloStopped, SiloTlsCertificateManager? keys, NpgsqlDataSource tables)
+    private static async Task ReleaseAfterAsync(Task siloStopped, SiloTlsCertificateManager? keys, ConnectionSource tables)
     {
         await siloStopped;
         if (keys is not null)
@@ -201,7 +203,7 @@ internal sealed class InstanceSiloRunner(
     /// waiting for the shutdown.
     /// </returns>
     private async Task<Task> RunDirectlyAsync(
-        SiloTlsCertificateManager keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet, CancellationToken lost)
+        SiloTlsCertificateManager keys, ConnectionSource tables, ServerOptions silo, ILoggerFactory quiet, CancellationToken lost)
     {
         IPAddress address = options.Address ?? await InstanceAddressResolver.TowardsAsync(database.ConnectionString, stopping);
         DirectConnectionModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, report, _log);
@@ -209,7 +211,7 @@ internal sealed class InstanceSiloRunner(
         {
             Address = address,
             SiloPort = ChoosePort(),
-            DataSource = database.DataSource,
+            Login = database.Login,
             Tables = tables,
             Configure = builder =>
             {

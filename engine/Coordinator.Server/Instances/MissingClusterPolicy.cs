@@ -64,7 +64,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
 
     /// <summary>Checks the database before each start of the silo, and creates the database if it is missing.</summary>
     /// <exception cref="DatabaseRefusedException">The database has lost its cluster. It was not changed.</exception>
-    public async Task AdmitAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    public async Task AdmitAsync(ConnectionSource tables, CancellationToken cancellationToken)
     {
         ClusterEvidence evidence = PreviousStorageDetector.Read(marker);
         Contents? found = await ReadAsync(tables, cancellationToken);
@@ -91,7 +91,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     }
 
     /// <summary>Creates the instances' tables if they are missing, and writes this instance's first row.</summary>
-    public async Task RegisterAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    public async Task RegisterAsync(ConnectionSource tables, CancellationToken cancellationToken)
     {
         await OrleansTables.InstallAsync(tables, cancellationToken);
         await InstanceKeyTable.RegisterAsync(tables, _registration, cancellationToken);
@@ -101,7 +101,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     /// Repairs an emptied schema, if that is allowed, and records the state that <c>TrustStorage</c> covers. Call this
     /// method after <see cref="RegisterAsync"/>, so that <see cref="WaitForLossAsync"/> detects every later reset.
     /// </summary>
-    public async Task RepairAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    public async Task RepairAsync(ConnectionSource tables, CancellationToken cancellationToken)
     {
         if (!AcceptsAnyCluster)
             return;
@@ -187,7 +187,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     };
 
     /// <returns>The contents, or null if the database does not exist.</returns>
-    private static async Task<Contents?> ReadAsync(NpgsqlDataSource tables, CancellationToken cancellationToken)
+    private static async Task<Contents?> ReadAsync(ConnectionSource tables, CancellationToken cancellationToken)
     {
         try
         {

@@ -85,15 +85,8 @@ internal static class StoredStateReader
     private static async Task<SurvivingDatabase?> ReadPeersAsync(InstanceDatabase database, TimeSpan stallTimeout, CancellationToken connecting)
     {
         // Npgsql restarts the command timeout for each row.
-        NpgsqlConnectionStringBuilder once = new(database.ConnectionString)
-        {
-            Pooling = false,
-            MaxAutoPrepare = 0,
-            CommandTimeout = (int)Math.Ceiling(stallTimeout.TotalSeconds),
-            CancellationTimeout = -1,
-        };
-        // An initializer suppresses Npgsql's cancel request, which would wait for the unresponsive database again.
-        await using NpgsqlDataSource source = DataSourceFactory.Source(once.ConnectionString, database.DataSource, _ => Task.CompletedTask);
+        await using ConnectionSource source = new(
+            database.ConnectionString, database.Login, ConnectionProfile.SingleUse with { CommandSeconds = (int)Math.Ceiling(stallTimeout.TotalSeconds) });
         try
         {
             await using NpgsqlConnection connection = await source.OpenConnectionAsync(connecting);

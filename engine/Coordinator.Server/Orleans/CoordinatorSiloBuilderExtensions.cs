@@ -2,9 +2,9 @@ using Coordinator.Client;
 using Coordinator.Client.Orleans;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
-using Npgsql;
 using Orleans;
 using Orleans.Hosting;
 using Orleans.Runtime;
@@ -53,7 +53,7 @@ public static class CoordinatorSiloBuilderExtensions
         return AddGrains(builder, tables: null, membership: null);
     }
 
-    private static ISiloBuilder AddGrains(ISiloBuilder builder, NpgsqlDataSource? tables, MembershipStoreLocator? membership)
+    private static ISiloBuilder AddGrains(ISiloBuilder builder, ConnectionSource? tables, MembershipStoreLocator? membership)
     {
         builder.Services.AddSingleton<ITypeConverter, LegacyTypeNameResolver>();
         builder.Services.PostConfigureAll<OrleansJsonSerializerOptions>(LegacyTypeNameWriter.Write);

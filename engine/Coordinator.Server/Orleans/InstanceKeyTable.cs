@@ -82,9 +82,9 @@ internal static class InstanceKeyTable
     public static byte[] DeadlineKey(SiloAddress silo) => SHA256.HashData(Encoding.UTF8.GetBytes($"heartbeat {silo.ToParsableString()}"));
 
     /// <summary>Registers or renews a certificate's hash or an instance's ID, and deletes the expired rows.</summary>
-    public static async Task<int> RegisterAsync(NpgsqlDataSource database, byte[] hash, CancellationToken cancellationToken)
+    public static async Task<int> RegisterAsync(ConnectionSource database, byte[] hash, CancellationToken cancellationToken)
     {
-        await using NpgsqlCommand register = database.CreateCommand(
+        await using PooledCommand register = database.CreateCommand(
             $"""
             WITH old AS (DELETE FROM {Table} WHERE seen_at < now() - interval '7 days' AND hash <> $1)
             INSERT INTO {Table} (hash) VALUES ($1) ON CONFLICT (hash) DO UPDATE SET seen_at = now()
@@ -104,9 +104,9 @@ internal static class InstanceKeyTable
         return await renew.Add(key).ExecuteScalarAsync(cancellationToken) is true;
     }
 
-    public static async Task<int> UnregisterAsync(NpgsqlDataSource database, byte[] hash)
+    public static async Task<int> UnregisterAsync(ConnectionSource database, byte[] hash)
     {
-        await using NpgsqlCommand delete = database.CreateCommand($"DELETE FROM {Table} WHERE hash = $1");
+        await using PooledCommand delete = database.CreateCommand($"DELETE FROM {Table} WHERE hash = $1");
         return await delete.Add(hash).ExecuteNonQueryAsync();
     }
 

@@ -1,8 +1,8 @@
 using System.Collections.ObjectModel;
 using System.Net;
 using Coordinator.Grains;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Failover;
-using Npgsql;
 using Orleans.Configuration;
 using Orleans.Hosting;
 
@@ -20,15 +20,14 @@ internal record OrleansHostOptions
     public string SiloName { get; init; } = $"{Environment.MachineName}:{Environment.ProcessId}";
 
     /// <summary>
-    /// The application's data source, whose credentials this silo's connections use, or null to use the connection
-    /// string.
+    /// The application's credentials, or null to use those in the connection string.
     /// </summary>
-    public NpgsqlDataSource? DataSource { get; init; }
+    public DatabaseLogin? Login { get; init; }
 
     /// <summary>
     /// The data source for the Orleans tables, which the caller disposes, or null if the silo creates its own.
     /// </summary>
-    public NpgsqlDataSource? Tables { get; init; }
+    public ConnectionSource? Tables { get; init; }
 
     /// <summary>The open membership store if each peer has its own database, or null. The caller disposes it.</summary>
     public MembershipStoreLocator? Membership { get; init; }

@@ -41,7 +41,7 @@ internal sealed class SiloTlsCertificateManager : IAsyncDisposable
     /// </summary>
     internal static readonly TimeSpan RejectionPause = TimeSpan.FromMilliseconds(250);
 
-    private readonly NpgsqlDataSource _database;
+    private readonly ConnectionSource _database;
     private readonly MembershipStoreLocator? _copies;
     private readonly X509Certificate2 _own;
     private readonly Lazy<SslStreamCertificateContext> _context;
@@ -54,7 +54,7 @@ internal sealed class SiloTlsCertificateManager : IAsyncDisposable
     private long? _rejectedAt;
     private bool _ownsDatabase;
 
-    private SiloTlsCertificateManager(NpgsqlDataSource database, X509Certificate2 own, TimeProvider time, MembershipStoreLocator? copies = null)
+    private SiloTlsCertificateManager(ConnectionSource database, X509Certificate2 own, TimeProvider time, MembershipStoreLocator? copies = null)
     {
         _copies = copies;
         _database = database;
@@ -73,14 +73,14 @@ internal sealed class SiloTlsCertificateManager : IAsyncDisposable
     internal bool KeepsCertificate { get; set; }
 
     /// <summary>Generates this silo's key pair and registers its certificate in the database.</summary>
-    /// <param name="application">
-    /// The application's data source, whose credentials are used, or null to use the connection string.
+    /// <param name="login">
+    /// The application's credentials, or null to use those in the connection string.
     /// </param>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<SiloTlsCertificateManager> OpenAsync(
-        string connectionString, NpgsqlDataSource? application, TimeProvider time, CancellationToken cancellationToken)
+        string connectionString, DatabaseLogin? login, TimeProvider time, CancellationToken cancellationToken)
     {
-        NpgsqlDataSource database = OrleansTables.SingleSource(connectionString, application);
+        ConnectionSource database = new(connectionString, login, ConnectionProfile.Heartbeats);
         try
         {
             await OrleansTables.InstallAsync(database, cancellationToken);
@@ -98,7 +98,7 @@ internal sealed class SiloTlsCertificateManager : IAsyncDisposable
     /// <summary>Generates this silo's key pair and registers its certificate in the database.</summary>
     /// <param name="tables">The data source of the installed tables, which the caller disposes after the keys.</param>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
-    public static async Task<SiloTlsCertificateManager> OpenAsync(NpgsqlDataSource tables, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task<SiloTlsCertificateManager> OpenAsync(ConnectionSource tables, TimeProvider time, CancellationToken cancellationToken)
     {
         X509Certificate2 own = Create(time.GetUtcNow());
         try
@@ -308,7 +308,7 @@ internal sealed class SiloTlsCertificateManager : IAsyncDisposable
 
     private static byte[] HashOf(X509Certificate2 certificate) => SHA256.HashData(certificate.RawData);
 
-    private Task WriteAsync(Func<NpgsqlDataSource, Task<int>> write) => _copies?.WriteAsync(copy => copy.UseAsync(write)) ?? write(_database);
+    private Task WriteAsync(Func<ConnectionSource, Task<int>> write) => _copies?.WriteAsync(copy => copy.UseAsync(write)) ?? write(_database);
 
     private Task RegisterAsync()
     {

@@ -98,7 +98,7 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
             catch (Exception e)
             {
                 JobLog.NotFollowed(log, LogLevel.Warning, group, e.Message);
-                await Task.Delay(pause.NextDelayWithJitter(), time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(pause.NextDelayAfter(e), time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

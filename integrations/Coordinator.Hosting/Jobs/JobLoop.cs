@@ -60,7 +60,7 @@ internal sealed class JobLoop(
                 // A long outage logs one warning, not one per attempt.
                 JobLog.NotReached(log, e.Message == state.Failure ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
                 state.Failure = e.Message;
-                await Task.Delay(_pause.NextDelayWithJitter(), time, stopping);
+                await Task.Delay(_pause.NextDelayAfter(e), time, stopping);
             }
         }
     }

@@ -34,7 +34,7 @@ internal sealed class LeaderCampaign(LeaderServiceState state, CoordinatorClient
                 // A long outage logs one warning, not one per attempt.
                 LeaderServiceLog.NotCampaigned(log, e.Message == known ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
                 known = e.Message;
-                await Task.Delay(pause.NextDelayWithJitter(), time, stopping);
+                await Task.Delay(pause.NextDelayAfter(e), time, stopping);
             }
         }
     }

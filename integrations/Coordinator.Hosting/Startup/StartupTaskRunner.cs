@@ -47,8 +47,8 @@ internal sealed class StartupTaskRunner(
                 // A long outage logs one warning, not one per attempt.
                 JobLog.TaskNotReached(log, e.Message == known ? LogLevel.Debug : LogLevel.Warning, task.Name, e.Message);
                 known = e.Message;
+                await Task.Delay(pause.NextDelayAfter(e), time, cancellationToken);
             }
-            await Task.Delay(pause.NextDelayWithJitter(), time, cancellationToken);
         }
     }
 

@@ -1,5 +1,6 @@
 using Coordinator.Benchmarks.Matrix.Clusters;
 using Coordinator.Benchmarks.Matrix.Machines;
+using static Coordinator.Benchmarks.Matrix.DatabaseFailoverInjector;
 using static Coordinator.Benchmarks.Matrix.FailureInjector;
 
 namespace Coordinator.Benchmarks.Matrix;
@@ -19,7 +20,7 @@ internal sealed record FailureScenario(
     public static readonly FailureScenario[] Failures =
     [
         new("machine-lost", "The machine loses power", Any, Server, failure => failure.Failing(failure.Victim).PowerOffAsync()),
-        new("two-lost", "Two of three instances lose power", deployment => deployment.IsInApplication, Server,
+        new("two-lost", "Two of three instances lose power", deployment => deployment.IsInApplication && Any(deployment), Server,
             failure => Task.WhenAll(failure.Failing(failure.Victim).PowerOffAsync(), failure.Failing(failure.Other).PowerOffAsync())),
         new("survivor-restart", "The machine is lost, and another server restarts (measured from its launch)", Any, Server, RestartSurvivorAsync),
         new("power-loss", "All machines lose power, and all but the victim return (measured from then)", Any, Server, LosePowerAsync),
@@ -41,6 +42,12 @@ internal sealed record FailureScenario(
         new("database-killed", "The database is killed", WithOwnDatabase, Storage, failure => failure.Victim.Database!.KillAsync()),
         new("database-hang", "The database is paused", WithOwnDatabase, Storage, failure => PauseAsync(failure.Victim.Database!)),
         new("disk-full", "The database's disk is full", WithOwnDatabase, "disk.*full|full.*disk|no space", failure => failure.Victim.FillDiskAsync()),
+        new("failover-loss", "A failover, and then the machine loses power (measured from then)", WithStandby, null, ThenLoseMachine(FailOverAsync)),
+        new("failover", "The primary database loses power, and its standby is promoted (measured from then)", WithStandby, null, FailOverAsync),
+        new("switchover", "The databases swap roles, and a proxy follows 3 s later (measured from then)", WithStandby, null, SwitchOverAsync),
+        new("switchover-loss", "A switchover, and then the machine loses power (measured from then)", WithStandby, null, ThenLoseMachine(SwitchOverAsync)),
+        new("standby-lost", "Commits wait for a lost standby, which every server must report (measured from the end)", WithStandby, null, LoseStandbyAsync),
+        new("read-only", "The database is read-only, which every server must report (measured from the end)", WithStandby, null, MakeReadOnlyAsync),
         new("replace", "An empty machine replaces the machine, and its peers are replaced", WithOwnDatabase, null, OperatorProcedureRunner.ReplaceAsync),
         new("replace-address", "The same, but the new machine has another address",
             deployment => deployment is { Host: HostKind.Orleans, HasDatabasePerPeer: true }, null, OperatorProcedureRunner.ReplaceAtNewAddressAsync),
@@ -62,7 +69,8 @@ internal sealed record FailureScenario(
     ];
 
     /// <summary>Whether the scenario stops a majority for a time that can exceed the session TTL.</summary>
-    public bool CanLoseLocks => Name is "survivor-restart" or "power-loss" or "random";
+    public bool CanLoseLocks => Name is "survivor-restart" or "power-loss" or "random"
+        or "switchover" or "switchover-loss" or "standby-lost" or "read-only";
 
     public static FailureScenario Named(string name) =>
         Failures.Concat(Changes).FirstOrDefault(scenario => scenario.Name == name) ?? throw new FormatException($"Unknown scenario '{name}'.");
@@ -70,9 +78,12 @@ internal sealed record FailureScenario(
     private static Task UpgradeAsync(InjectedFailure failure, TestMachine[] servers) =>
         OperatorProcedureRunner.RestartAsync(failure, servers, failure.Cluster.Options.UpgradeTo);
 
-    private static bool Any(FailureMatrixTopology deployment) => true;
+    // A replicated pair runs only its own scenarios, because the others would repeat those of a shared database.
+    private static bool Any(FailureMatrixTopology deployment) => !deployment.IsReplicated;
 
-    private static bool WithDatabase(FailureMatrixTopology deployment) => deployment.IsCoordinator;
+    private static bool WithStandby(FailureMatrixTopology deployment) => deployment.IsReplicated;
+
+    private static bool WithDatabase(FailureMatrixTopology deployment) => deployment.IsCoordinator && Any(deployment);
 
     private static bool WithOwnDatabase(FailureMatrixTopology deployment) => deployment.HasDatabasePerPeer;
 }

@@ -453,7 +453,7 @@ internal sealed class DatabaseTransportHost : SiloHost
 
     private SiloGroupOptions GroupOptions() => new()
     {
-        Database = new() { ConnectionString = _database.ConnectionString, DataSource = _database.DataSource, AllowFsyncOff = _options.AllowFsyncOff },
+        Database = new() { ConnectionString = _database.ConnectionString, Login = _database.Login, AllowFsyncOff = _options.AllowFsyncOff },
         SiloId = _name,
         Groups = _options.Groups,
         Peers = _options.Peers,

@@ -12,7 +12,7 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <remarks>Invariant: commands run on one thread in arrival order, and never wait for a notification.</remarks>
 /// <param name="timeout">The timeout of the commands, or null for <see cref="MaxTimeout"/>.</param>
-internal sealed class MessageTableConnection(NpgsqlConnection connection, AdaptiveTimeout? timeout) : IAsyncDisposable
+internal sealed class MessageTableConnection(ConnectionSource source, AdaptiveTimeout? timeout) : IAsyncDisposable
 {
     private const int NotificationTimeoutMs = 100;
 
@@ -23,10 +23,13 @@ internal sealed class MessageTableConnection(NpgsqlConnection connection, Adapti
 
     private readonly PeerThreads _thread = new("Coordinator messages", maxThreads: 1);
     private readonly Lock _gate = new();
+    private NpgsqlConnection? _connection;
     private Socket? _socket;
     private bool _isClosed;
     private long? _runningSince;
     private long? _stallEndedAt;
+
+    public NpgsqlConnection Connection => _connection ?? throw new InvalidOperationException("The connection has not been opened.");
 
     /// <summary>Whether a command is stalled, or a stalled command has just ended.</summary>
     public bool HasStalled
@@ -43,15 +46,15 @@ internal sealed class MessageTableConnection(NpgsqlConnection connection, Adapti
     public Task OpenAsync(CancellationToken cancellationToken) => _thread.RunAsync(
         () =>
         {
-            connection.Open();
-            return _socket = NpgsqlSocketAccessor.Of(connection);
+            _connection = source.OpenConnection();
+            return _socket = NpgsqlSocketAccessor.Of(Connection);
         },
         cancellationToken);
 
     /// <summary>Runs a command with exclusive use of the connection. A timeout closes the connection.</summary>
     /// <param name="cancellationToken">Cancels only the wait for the connection.</param>
     public Task<T> UseAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken) =>
-        _thread.RunAsync(() => Run(() => command(connection).GetAwaiter().GetResult()), cancellationToken);
+        _thread.RunAsync(() => Run(() => command(Connection).GetAwaiter().GetResult()), cancellationToken);
 
     /// <summary>Raises the connection's notification event for notifications that arrive between commands.</summary>
     /// <returns>A task that fails when the connection has closed.</returns>
@@ -60,7 +63,7 @@ internal sealed class MessageTableConnection(NpgsqlConnection connection, Adapti
         {
             // The response to a command also makes the socket readable, so the commands' thread checks again.
             Socket socket = _socket!;
-            bool Read() => socket.Poll(TimeSpan.Zero, SelectMode.SelectRead) && Run(() => connection.Wait(NotificationTimeoutMs));
+            bool Read() => socket.Poll(TimeSpan.Zero, SelectMode.SelectRead) && Run(() => Connection.Wait(NotificationTimeoutMs));
             while (true)
             {
                 if (socket.Poll(MaxTimeout, SelectMode.SelectRead))
@@ -81,7 +84,7 @@ internal sealed class MessageTableConnection(NpgsqlConnection connection, Adapti
         await _thread.RunAsync(
             () =>
             {
-                connection.Dispose();
+                _connection?.Dispose();
                 return true;
             },
             CancellationToken.None);
@@ -92,10 +95,12 @@ internal sealed class MessageTableConnection(NpgsqlConnection connection, Adapti
     {
         T RunAndNotify()
         {
+            if (source.IsOutdated(Connection))
+                throw new NpgsqlException("The database has moved to another server.");
             T result = command();
             // Npgsql can receive a notification together with a response, and leaves it in its buffer.
-            while (NpgsqlSocketAccessor.HasBufferedInput(connection))
-                connection.Wait(NotificationTimeoutMs);
+            while (NpgsqlSocketAccessor.HasBufferedInput(Connection))
+                Connection.Wait(NotificationTimeoutMs);
             return result;
         }
 
@@ -107,7 +112,7 @@ internal sealed class MessageTableConnection(NpgsqlConnection connection, Adapti
         }
         try
         {
-            return CommandTimeoutWatchdog.Run(connection, RunAndNotify, timeout?.Current ?? MaxTimeout, TimeProvider.System);
+            return CommandTimeoutWatchdog.Run(Connection, RunAndNotify, timeout?.Current ?? MaxTimeout, TimeProvider.System);
         }
         finally
         {

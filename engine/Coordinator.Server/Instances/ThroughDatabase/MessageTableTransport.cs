@@ -38,8 +38,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     private static readonly TimeSpan SlowPollInterval = TimeSpan.FromSeconds(5);
 
     private readonly InstanceDatabase _database;
-    private readonly NpgsqlDataSource _source;
-    private readonly NpgsqlConnection _connection;
+    private readonly ConnectionSource _source;
     private readonly MessageTableConnection _shared;
     private readonly Action<MessageTableSocket> _accept;
     private readonly Channel<Outgoing> _outgoing = Channel.CreateUnbounded<Outgoing>(new UnboundedChannelOptions { SingleReader = true });
@@ -55,13 +54,12 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     private bool _listens;
     private readonly PrimaryHeartbeatMonitor? _heartbeats;
 
-    private MessageTableTransport(InstanceDatabase database, NpgsqlDataSource source, Action<MessageTableSocket> accept, PrimaryHeartbeatMonitor? heartbeats)
+    private MessageTableTransport(InstanceDatabase database, ConnectionSource source, Action<MessageTableSocket> accept, PrimaryHeartbeatMonitor? heartbeats)
     {
         _database = database;
         _source = source;
         _heartbeats = heartbeats;
-        _connection = source.CreateConnection();
-        _shared = new MessageTableConnection(_connection, heartbeats?.Commands);
+        _shared = new MessageTableConnection(source, heartbeats?.Commands);
         _accept = accept;
     }
 
@@ -94,7 +92,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     public static async Task<MessageTableTransport> OpenAsync(
         InstanceDatabase database, Action<MessageTableSocket> accept, PrimaryHeartbeatMonitor? heartbeats, CancellationToken cancellationToken)
     {
-        NpgsqlDataSource source = database.OpenMessages();
+        ConnectionSource source = database.OpenMessages();
         MessageTableTransport? opened = null;
         try
         {
@@ -144,7 +142,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
         async () =>
         {
             bool isTaken = await PrimaryInstanceRow.TakeAsync(
-                _connection, seen, Address, name, _listens ? _connection.ProcessID : 0, Timeline, cancellationToken);
+                _shared.Connection, seen, Address, name, _listens ? _shared.Connection.ProcessID : 0, Timeline, cancellationToken);
             _isPrimaryNotified = true;
             return isTaken;
         },
@@ -157,7 +155,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     public Task LeaveAsync(CancellationToken cancellationToken) => WriteAsync(
         async () =>
         {
-            await PrimaryInstanceRow.LeaveAsync(_connection, Address, cancellationToken);
+            await PrimaryInstanceRow.LeaveAsync(_shared.Connection, Address, cancellationToken);
             return true;
         },
         cancellationToken);
@@ -175,7 +173,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     /// <summary>Subscribes to notifications, and returns the timeline.</summary>
     private async Task<long> SubscribeAsync()
     {
-        _connection.Notification += (_, reported) =>
+        _shared.Connection.Notification += (_, reported) =>
         {
             _hasBeenNotified = true;
             if (reported.Channel == PrimaryInstanceRow.Channel)
@@ -184,17 +182,17 @@ internal sealed class MessageTableTransport : IAsyncDisposable
                 _isNotified = true;
             Wake();
         };
-        _listens = _connection.IsDirect();
+        _listens = _shared.Connection.IsDirect();
         if (_listens)
         {
-            await using NpgsqlCommand listen = new($"LISTEN \"{ChannelOf}{Address:N}\"; LISTEN {PrimaryInstanceRow.Channel}", _connection);
+            await using NpgsqlCommand listen = new($"LISTEN \"{ChannelOf}{Address:N}\"; LISTEN {PrimaryInstanceRow.Channel}", _shared.Connection);
             await listen.ExecuteNonQueryAsync();
         }
         // Messages that are older than a minute were addressed to an instance that has exited.
-        await using NpgsqlBatch expire = _connection.CreateWrite(
+        await using NpgsqlBatch expire = _shared.Connection.CreateWrite(
             "DELETE FROM coordinator_orleans.instance_message WHERE sent_at < clock_timestamp() - interval '1 minute'");
         await expire.ExecuteNonQueryAsync();
-        return (await WalPositionReader.ReadMomentAsync(_connection)).Timeline;
+        return (await WalPositionReader.ReadMomentAsync(_shared.Connection)).Timeline;
     }
 
     private async Task BeginAsync(CancellationToken cancellationToken)
@@ -228,7 +226,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     {
         // The condition on sent_at lets the index scan skip the index entries of old deleted messages. Such entries
         // accumulate while a long transaction blocks VACUUM.
-        await using NpgsqlBatch take = _connection.CreateWrite(
+        await using NpgsqlBatch take = _shared.Connection.CreateWrite(
             """
             WITH taken AS (
                 DELETE FROM coordinator_orleans.instance_message WHERE recipient = $1 AND sent_at > now() - interval '1 minute'
@@ -339,7 +337,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
 
     private async Task SendAsync()
     {
-        await using NpgsqlBatch put = _connection.CreateWrite(
+        await using NpgsqlBatch put = _shared.Connection.CreateWrite(
             $"""
             WITH sent AS (
                 INSERT INTO coordinator_orleans.instance_message (recipient, conversation, number, sender, message)

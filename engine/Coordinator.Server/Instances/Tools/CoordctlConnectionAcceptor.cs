@@ -87,7 +87,7 @@ internal static class CoordctlConnectionAcceptor
         try
         {
             // The conversation has a connection of its own, which must not replace the instance's.
-            InstanceDatabase separate = new(database.ConnectionString, database.DataSource);
+            InstanceDatabase separate = new(database.ConnectionString, database.Login);
             await using MessageTableTransport table = await MessageTableTransport.OpenAsync(separate, unexpected => unexpected.Abort(), ending.Token);
             using MessageTableSocket socket = table.Connect(tool);
             await socket.SendAsync((byte[])[1], ending.Token);

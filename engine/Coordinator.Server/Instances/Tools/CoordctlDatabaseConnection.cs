@@ -86,7 +86,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
 
     private async Task FindServerAsync(CoordctlOfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
     {
-        await using NpgsqlDataSource tables = _database.OpenTables();
+        await using ConnectionSource tables = _database.OpenTables();
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
         await EmptiedSchemaDetector.RejectAsync(connection);
         await using NpgsqlCommand find = new("SELECT to_regclass('coordinator_orleans.instance_keeper') IS NOT NULL", connection);

@@ -175,12 +175,12 @@ internal sealed class CoordctlOfflineGateway(InstanceDatabase database, Coordina
     {
         if (fenced is not null)
             await fenced.DisposeAsync();
-        await using (NpgsqlDataSource tables = database.OpenTables())
+        await using (ConnectionSource tables = database.OpenTables())
             await OrleansTables.InstallAsync(tables, CancellationToken.None);
         SiloGroupOptions options = new()
         {
             // The instances decide whether they accept a server with fsync=off.
-            Database = new() { ConnectionString = database.ConnectionString, DataSource = database.DataSource, AllowFsyncOff = true },
+            Database = new() { ConnectionString = database.ConnectionString, Login = database.Login, AllowFsyncOff = true },
             SiloId = $"coordctl@{Environment.MachineName}",
             Peers = 1,
         };

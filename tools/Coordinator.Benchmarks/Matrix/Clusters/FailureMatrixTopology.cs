@@ -23,6 +23,11 @@ internal sealed record FailureMatrixTopology(string Name, HostKind Host, string 
         new("cluster", HostKind.Cluster, "abc", null, "Cluster host with a database on each machine"),
         new("direct", HostKind.Direct, "d", 'd', "Application instances with direct connections"),
         new("through-database", HostKind.ThroughDatabase, "d", 'd', "Application instances that share only their database"),
+        new("direct-hosts", HostKind.Direct, "de", 'd', "Direct connections, with a primary and a standby as a host list"),
+        new("direct-proxy", HostKind.Direct, "de", 'd', "Direct connections, with a primary and a standby behind a proxy") { HasProxy = true },
+        new("through-hosts", HostKind.ThroughDatabase, "de", 'd', "Through the database, with the host list"),
+        new("through-proxy", HostKind.ThroughDatabase, "de", 'd', "Through the database, with the proxy") { HasProxy = true },
+        new("orleans-proxy", HostKind.Orleans, "de", 'd', "Orleans host with the proxy") { HasProxy = true },
         new("etcd", HostKind.Etcd, "", null, "etcd with default settings"),
     ];
 
@@ -30,5 +35,10 @@ internal sealed record FailureMatrixTopology(string Name, HostKind Host, string 
 
     public bool IsCoordinator => Host != HostKind.Etcd;
 
-    public bool HasDatabasePerPeer => Databases.Length > 1;
+    public bool HasDatabasePerPeer => Databases.Length > 2;
+
+    /// <summary>Whether the two databases are a primary and its standby.</summary>
+    public bool IsReplicated => Databases.Length == 2;
+
+    public bool HasProxy { get; private init; }
 }

@@ -26,7 +26,7 @@ internal sealed class InApplicationTestCluster(FailureMatrixTopology deployment,
     protected override string[] CommandOf(TestMachine server) =>
     [
         "dotnet", Path.Combine(ApplicationWith(BinariesOf(server)), Program), FailureMatrixApp.Command,
-        RootOf(server), TestMachinePostgresServer.ConnectionString(DatabaseOf(server)), $"{Deployment.Host}",
+        RootOf(server), Pair?.ConnectionString ?? TestMachinePostgresServer.ConnectionString(DatabaseOf(server)), $"{Deployment.Host}",
     ];
 
     private static string RootOf(TestMachine server) => $"http://{server.Address}:8080";

@@ -60,7 +60,7 @@ internal sealed class StandaloneServerTestCluster(FailureMatrixTopology deployme
     private IEnumerable<string> OrleansArguments()
     {
         if (Deployment.CommonDatabase is { } common)
-            yield return $"--ConnectionStrings:Coordinator={TestMachinePostgresServer.ConnectionString(MachineOf(common))}";
+            yield return $"--ConnectionStrings:Coordinator={Pair?.ConnectionString ?? TestMachinePostgresServer.ConnectionString(MachineOf(common))}";
         foreach (TestMachine machine in Servers.Where(machine => machine.Database is not null))
             yield return $"--Coordinator:Orleans:Databases:{machine.Letter}={TestMachinePostgresServer.ConnectionString(machine)}";
     }

@@ -20,6 +20,8 @@ internal abstract class TestMachineCluster(FailureMatrixTopology deployment, Fai
 
     public TestMachine[] Servers => Machines[..3];
 
+    public ReplicatedDatabasePair? Pair { get; private set; }
+
     public ClientProgressRecorder Timeline { get; } = new(TimeProvider.System);
 
     /// <summary>The port on which the servers reach each other.</summary>
@@ -32,12 +34,15 @@ internal abstract class TestMachineCluster(FailureMatrixTopology deployment, Fai
     {
         foreach (TestMachine machine in Servers)
             machine.Server = new SupervisedProcess(machine, () => CommandOf(machine), line => OnOutput(machine, line));
+        if (deployment.IsReplicated)
+            Pair = new ReplicatedDatabasePair(Machines[^2], Machines[^1], deployment.HasProxy, options.HealTimeout);
         string? programs = null;
         foreach (TestMachine machine in deployment.Databases.Select(MachineOf))
         {
             string folder = programs ??= (await InstalledPostgresFinder.OfThisMachine(null).FindAsync(null, CancellationToken.None)).Folder;
-            machine.Database =
-                new SupervisedProcess(machine, () => TestMachinePostgresServer.Command(machine, folder), line => Log($"{machine.Letter}-postgres", line));
+            machine.Database = new SupervisedProcess(
+                machine, () => TestMachinePostgresServer.Command(machine, folder, machine == Pair?.Standby ? Pair.Primary : null),
+                line => Log($"{machine.Letter}-postgres", line));
         }
         await RepairAsync();
         await AwaitHealthyAsync();
@@ -46,9 +51,13 @@ internal abstract class TestMachineCluster(FailureMatrixTopology deployment, Fai
     public TestMachine MachineOf(char letter) => Machines[letter - 'a'];
 
     /// <summary>Returns the server's own machine if it has a database, and otherwise the shared database's.</summary>
-    public TestMachine DatabaseOf(TestMachine server) => server.Database is null ? Machines[^1] : server;
+    public TestMachine DatabaseOf(TestMachine server) => server.Database is null ? Pair?.Primary ?? Machines[^1] : server;
 
-    public Task RepairAsync() => Task.WhenAll(Machines.Select(machine => machine.RepairAsync()));
+    public async Task RepairAsync()
+    {
+        await Task.WhenAll(Machines.Select(machine => machine.RepairAsync()));
+        await (Pair?.SynchronizeAsync() ?? Task.CompletedTask);
+    }
 
     /// <summary>
     /// Waits until all servers are healthy and agree on the leader, and returns the leader's machine.
@@ -90,6 +99,7 @@ internal abstract class TestMachineCluster(FailureMatrixTopology deployment, Fai
     public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(Machines.Select(machine => machine.EraseAsync()));
+        await (Pair?.DisposeAsync() ?? ValueTask.CompletedTask);
         _http.Dispose();
     }
 

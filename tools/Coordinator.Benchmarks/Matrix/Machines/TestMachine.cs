@@ -10,12 +10,15 @@ namespace Coordinator.Benchmarks.Matrix.Machines;
 internal sealed class TestMachine(char letter)
 {
     private const string Subnet = "10.77.0";
-    private const int MaxMachines = 4;
+    private const int MaxMachines = 5;
     private const int ClientHost = (2 * MaxMachines) + 1;
 
     private int _host = letter - 'a' + 1;
     private Process? _namespaces;
     private int _init;
+
+    /// <summary>The address of this process.</summary>
+    public static string ClientAddress => $"{Subnet}.{ClientHost}";
 
     public char Letter => letter;
 
@@ -105,9 +108,9 @@ internal sealed class TestMachine(char letter)
     private static string Configure(string device, int own) => $"""
         ip -batch - <<END
         link set lo up
-        link set {device} address 02:00:00:00:00:0{own} up
+        link set {device} address 02:00:00:00:00:{own:x2} up
         address add {Subnet}.{own}/24 dev {device}
-        {string.Join('\n', Enumerable.Range(1, ClientHost).Select(host => $"neighbor replace {Subnet}.{host} lladdr 02:00:00:00:00:0{host} dev {device}"))}
+        {string.Join('\n', Enumerable.Range(1, ClientHost).Select(host => $"neighbor replace {Subnet}.{host} lladdr 02:00:00:00:00:{host:x2} dev {device}"))}
         END
         """;
 

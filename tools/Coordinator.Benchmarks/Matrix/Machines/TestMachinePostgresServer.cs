@@ -12,17 +12,23 @@ internal static class TestMachinePostgresServer
         ? ["unshare", "--map-user=65534", "--map-group=65534"]
         : ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
 
-    public static string ConnectionString(TestMachine machine) => $"Host={machine.Address};Username=coordinator;Database=postgres";
+    public static string ConnectionString(TestMachine machine) => ConnectionString(machine.Address);
+
+    public static string ConnectionString(string host) => $"Host={host};Username=coordinator;Database=postgres";
 
     /// <summary>Returns the command that runs the server, after initializing an empty disk.</summary>
-    public static string[] Command(TestMachine machine, string programs) => [.. AsNobody, "sh", "-ec", $"""
+    /// <param name="primary">The machine to copy and follow, or null if the server is no standby.</param>
+    public static string[] Command(TestMachine machine, string programs, TestMachine? primary) => [.. AsNobody, "sh", "-ec", $"""
         export PGDATA={machine.Disk}/postgres
-        if [ ! -d $PGDATA ]; then
+        if [ -n "{primary?.Address}" ]; then
+          rm -rf $PGDATA
+          "$0/pg_basebackup" -h {primary?.Address} -U coordinator -D $PGDATA --write-recovery-conf --checkpoint fast --no-sync
+        elif [ ! -d $PGDATA ]; then
           "$0/initdb" --no-sync --no-locale --encoding UTF8 --auth trust --username coordinator >/dev/null
-          echo 'host all all samenet trust' >>$PGDATA/pg_hba.conf
+          echo 'host all,replication all samenet trust' >>$PGDATA/pg_hba.conf
         fi
         rm -f $PGDATA/postmaster.pid
-        exec "$0/postgres" -h {machine.Address} -p {Port} -k '' -c max_wal_size=96MB -c log_line_prefix='%r '
+        exec "$0/postgres" -h {machine.Address} -p {Port} -k '' -c max_wal_size=96MB -c wal_receiver_status_interval=1 -c log_line_prefix='%r '
         """, programs];
 
     /// <summary>Returns the client port of the connection on which a machine last wrote a Raft log, if any.</summary>

@@ -1,6 +1,5 @@
 using System.Net.Security;
 using System.Reflection;
-using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using Coordinator.Grains.Storage;
 using Npgsql;
@@ -17,32 +16,15 @@ namespace Coordinator.Peers.Storage;
 /// members. If one is missing, the data source is rejected, because its certificate validation must not be skipped. An
 /// application that passes a connection string needs no private member.
 /// </remarks>
-internal static class DataSourceCredentialRegistry
+internal sealed class DataSourceLogin(NpgsqlDataSource source) : DatabaseLogin
 {
     private const BindingFlags Members = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
     private static readonly TimeSpan PasswordTimeout = TimeSpan.FromMinutes(1);
-    private static readonly ConditionalWeakTable<NpgsqlDataSource, Func<string?>> OwnPasswords = [];
 
-    /// <summary>Records the password of a data source that was created from a connection string.</summary>
-    public static NpgsqlDataSource Register(NpgsqlDataSource source, Func<string?> password)
-    {
-        OwnPasswords.Add(source, password);
-        return source;
-    }
-
-    /// <summary>
-    /// Configures <paramref name="builder"/> so that each new connection authenticates with the current credentials of
-    /// <paramref name="source"/>.
-    /// </summary>
     /// <exception cref="DatabaseRefusedException">This version of Npgsql has no accessible credentials.</exception>
-    public static void Share(NpgsqlDataSource source, NpgsqlDataSourceBuilder builder)
+    public override void ApplyTo(NpgsqlDataSourceBuilder builder)
     {
-        if (OwnPasswords.TryGetValue(source, out Func<string?>? password))
-        {
-            UsePassword(builder, _ => new(password()));
-            return;
-        }
         MethodInfo? getPassword = typeof(NpgsqlDataSource).GetMethod("GetPassword", Members, [typeof(bool), typeof(CancellationToken)]);
         if (getPassword is null || getPassword.ReturnType != typeof(ValueTask<string>))
             throw Missing("GetPassword");

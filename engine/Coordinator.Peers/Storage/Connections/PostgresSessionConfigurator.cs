@@ -17,15 +17,17 @@ namespace Coordinator.Peers.Storage;
 internal static class PostgresSessionConfigurator
 {
     public const int InitializeTimeoutSeconds = 5;
-    private const string ServerStart = "(extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint";
+    public const string ServerStart = "(extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint";
 
     // PostgreSQL resets this setting for each transaction. Unlike SET TRANSACTION, the statement raises no warning
     // outside a transaction block. It must precede the first query.
     private const string ReadCommitted = "SET transaction_isolation = 'read committed'";
 
+    private const string DetectDisconnect =
+        "client_connection_check_interval = '2s'; EXCEPTION WHEN invalid_parameter_value OR undefined_object THEN NULL;";
+
     private const string DirectOnly =
         """
-        SET default_transaction_isolation = 'read committed';
         SET tcp_keepalives_idle = 4;
         SET tcp_keepalives_interval = 2;
         SET tcp_keepalives_count = 3;
@@ -46,20 +48,16 @@ internal static class PostgresSessionConfigurator
         return (long)(await read.ExecuteScalarAsync())!;
     }
 
-    /// <summary>Initializes a new physical connection.</summary>
-    public static async Task InitializeAsync(NpgsqlConnection connection)
+    /// <summary>Returns the statement that initializes a connection that keeps the database's commit mode.</summary>
+    public static string BasicSetup(NpgsqlConnection connection) => IfDirect(connection, $"BEGIN SET {DetectDisconnect} END;");
+
+    /// <summary>Initializes a new physical connection for durable writes.</summary>
+    public static async Task<PostgresServerState> InitializeAsync(NpgsqlConnection connection)
     {
-        await using var command = new NpgsqlCommand(
-            $"""
-            DO $$ BEGIN IF {IsOwnBackend(connection)} THEN {Settings("SESSION")} {DirectOnly} END IF; END $$;
-            SELECT {IsOwnBackend(connection)}, {ServerStart}
-            """,
-            connection);
-        command.CommandTimeout = InitializeTimeoutSeconds;
-        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
-        await reader.ReadAsync();
-        Sessions.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), reader.GetBoolean(0) ? Direct : Pooled(reader.GetInt64(1)));
-        ConnectionPoolerErrorClassifier.Record(connection.ConnectionString, !connection.IsDirect());
+        PostgresServerState server = await PostgresServerState.ReadAsync(
+            connection, IfDirect(connection, $"{Settings("SESSION")} SET default_transaction_isolation = 'read committed';"), InitializeTimeoutSeconds);
+        Sessions.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), server.IsDirect ? Direct : Pooled(server.StartedAt));
+        return server;
     }
 
     /// <summary>
@@ -107,6 +105,9 @@ internal static class PostgresSessionConfigurator
         return transaction;
     }
 
+    private static string IfDirect(NpgsqlConnection connection, string settings) =>
+        $"DO $$ BEGIN IF {IsOwnBackend(connection)} THEN {settings} {DirectOnly} END IF; END $$;";
+
     private static string? SetupOf(NpgsqlConnection connection) =>
         (Sessions.TryGetValue(NpgsqlSocketAccessor.Of(connection), out Session? session) ? session : Uninitialized).Setup;
 
@@ -142,7 +143,7 @@ internal static class PostgresSessionConfigurator
         SET {scope} enable_tidscan = on;
         SET {scope} jit = off;
         IF current_setting('transaction_timeout', true) IS NOT NULL THEN SET {scope} transaction_timeout = 0; END IF;
-        BEGIN SET {scope} client_connection_check_interval = '2s'; EXCEPTION WHEN invalid_parameter_value OR undefined_object THEN NULL; END;
+        BEGIN SET {scope} {DetectDisconnect} END;
         """;
 
     /// <summary>The state of a physical connection.</summary>

@@ -1,0 +1,13 @@
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>The credentials of an application, which can change while it runs. This type is thread-safe.</summary>
+internal abstract class DatabaseLogin
+{
+    /// <summary>Returns the current user, or null if the user cannot change.</summary>
+    public virtual string? ReadUser() => null;
+
+    /// <summary>Makes each new connection of a data source authenticate with the current credentials.</summary>
+    public abstract void ApplyTo(NpgsqlDataSourceBuilder builder);
+}

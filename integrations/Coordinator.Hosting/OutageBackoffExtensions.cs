@@ -1,0 +1,26 @@
+using Coordinator.Client;
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+
+namespace Coordinator.Hosting;
+
+/// <summary>Makes leader services, jobs and startup tasks resume promptly after an outage of any length.</summary>
+internal static class OutageBackoffExtensions
+{
+    private static readonly TimeSpan MaxOutageDelay = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// Returns the delay before a failed request is repeated. Only a rejection gets a long delay. During an outage, the
+    /// request itself waits in the client, which limits its own connection attempts.
+    /// </summary>
+    public static TimeSpan NextDelayAfter(this ExponentialBackoff backoff, Exception failure)
+    {
+        bool isOutage = failure is TimeoutException or CoordinatorException { Code: ErrorCode.SessionNotFound }
+            || (failure is CoordinatorException rejected && ErrorCodeClassifier.IsTransient(rejected.Code));
+        if (!isOutage)
+            return backoff.NextDelayWithJitter();
+        backoff.Reset();
+        TimeSpan first = backoff.NextDelay();
+        return ExponentialBackoff.ApplyJitter(first < MaxOutageDelay ? first : MaxOutageDelay, Random.Shared);
+    }
+}
