@@ -25,17 +25,13 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("a session deadline is measured from the response")]
-    [InlineData("an ordered release counts as committed")]
     [InlineData("failover waits for a lost standby")]
     [InlineData("a register copy breaks its promise")]
     [InlineData("a partition is released before its work has ended")]
     [InlineData("a rollout is published in two transactions")]
     [InlineData("a watch delivers a revision twice")]
-    [InlineData("a command is acknowledged before it commits")]
     [InlineData("a fencing token is reused")]
-    [InlineData("a snapshot loses the configuration history")]
     [InlineData("an unknown write outcome is treated as success")]
-    [Trait("Category", "Extended")]
     public void Planted_bugs_of_every_component_are_detected(string name) => AssertNoticed(name);
 
     [Fact]

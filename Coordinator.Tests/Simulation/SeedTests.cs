@@ -62,9 +62,8 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Category", "Long")]
-    [Trait("Category", "Extended")]
     public void Simulated_clusters_keep_all_invariants_with_the_selected_seed_set() =>
-        Assert.All(TestSeeds.FromSet(first: 0, count: 20), seed => Run((ulong)seed));
+        Assert.All(TestSeeds.FromSet(first: 0, count: 80), seed => Run((ulong)seed));
 
     [Fact]
     [Trait("Category", "Slow")]
