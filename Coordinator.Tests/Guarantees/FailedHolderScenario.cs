@@ -15,7 +15,8 @@ internal static class FailedHolderScenario
 
     /// <param name="successor">The client that takes over the holder's locks.</param>
     /// <param name="arguments">The arguments of <see cref="GuaranteesPrograms.Holder"/>, on separate lines.</param>
-    public static async Task RunAsync(CoordinatorClient successor, string arguments)
+    /// <param name="isOwnSilo">Whether Orleans can terminate the holder when it resumes.</param>
+    public static async Task RunAsync(CoordinatorClient successor, string arguments, bool isOwnSilo)
     {
         using UserProcess holder = UserProcess.Start(GuaranteesPrograms.Holder, arguments);
         long pausedToken = await ReadNumberAsync(holder);
@@ -25,13 +26,27 @@ internal static class FailedHolderScenario
         await using LockHandle afterPause = await successor.Locks.AcquireAsync(GuaranteesPrograms.PausedLock, WaitTimeout);
         Assert.InRange(DateTimeOffset.UtcNow.UtcTicks, validUntil, long.MaxValue);
         Assert.True(afterPause.FencingToken > pausedToken);
-        holder.Write("continue");
+        holder.Write(isOwnSilo ? "continue\nexit" : "continue");
         UnixSignals.Send(holder.Pid, UnixSignal.Continue);
-        Assert.Equal("lost", await holder.ReadAsync());
+        if (!isOwnSilo)
+        {
+            Assert.Equal("lost", await holder.ReadAsync());
+            await KillAsync(holder, successor, GuaranteesPrograms.KilledLock);
+            return;
+        }
 
+        // The input ends the program if Orleans does not.
+        await holder.FollowAsync(line => Assert.NotEqual("held", line)).WaitAsync(WaitTimeout);
+        await afterPause.ReleaseAsync();
+        using UserProcess restarted = UserProcess.Start(GuaranteesPrograms.Holder, arguments);
+        await KillAsync(restarted, successor, GuaranteesPrograms.PausedLock);
+    }
+
+    private static async Task KillAsync(UserProcess holder, CoordinatorClient successor, string name)
+    {
         long killedToken = await ReadNumberAsync(holder);
         UnixSignals.Send(holder.Pid, UnixSignal.Kill);
-        await using LockHandle afterKill = await successor.Locks.AcquireAsync(GuaranteesPrograms.KilledLock, WaitTimeout);
+        await using LockHandle afterKill = await successor.Locks.AcquireAsync(name, WaitTimeout);
         Assert.True(afterKill.FencingToken > killedToken);
     }
 

@@ -59,6 +59,8 @@ internal abstract class Deployment : IAsyncDisposable
 
     public abstract Task KillProcessesAsync();
 
+    public virtual Task KillFirstDatabaseAsync() => _databases[0].KillAsync();
+
     /// <summary>Starts or resumes the failed processes, and waits until they serve requests.</summary>
     public abstract Task StartProcessesAsync();
 

@@ -40,11 +40,11 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
 
     /// <summary>Orleans servers pass this test only if their membership has moved out of the first database.</summary>
     [Fact]
-    public Task All_processes_restart_without_the_first_database() => RestartAsync(deployment => deployment.Databases[0].KillAsync());
+    public Task All_processes_restart_without_the_first_database() => RestartAsync(deployment => deployment.KillFirstDatabaseAsync());
 
     [Fact]
-    public Task A_holder_is_paused_or_killed() =>
-        RunAsync(async deployment => await FailedHolderScenario.RunAsync(await deployment.ConnectAsync(), deployment.HolderArguments));
+    public Task A_holder_is_paused_or_killed() => RunAsync(async deployment =>
+        await FailedHolderScenario.RunAsync(await deployment.ConnectAsync(), deployment.HolderArguments, KindOf(GetType()) == DeploymentKind.OwnSilos));
 
     [Fact]
     public Task A_lease_expires() =>

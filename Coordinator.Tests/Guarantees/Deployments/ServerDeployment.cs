@@ -13,6 +13,7 @@ internal sealed class ServerDeployment(DeploymentKind kind) : Deployment
     private readonly List<DatabaseRoute> _routes = [];
     private readonly List<SiloProcess> _started = [];
     private int _leader;
+    private bool _isFirstDatabaseDown;
 
     public override string HolderArguments => Urls[^1];
 
@@ -65,21 +66,30 @@ internal sealed class ServerDeployment(DeploymentKind kind) : Deployment
         server.Process = null;
     }));
 
+    public override Task KillFirstDatabaseAsync()
+    {
+        _isFirstDatabaseDown = true;
+        return base.KillFirstDatabaseAsync();
+    }
+
     public override async Task StartProcessesAsync()
     {
-        foreach (Server server in _servers)
+        // A server of the cluster host has no database other than its own.
+        List<Server> startable = _isFirstDatabaseDown && kind == DeploymentKind.ClusterHost ? _servers[1..] : _servers;
+        foreach (Server server in startable)
         {
             if (server.Process is null)
                 _started.Add(server.Process = SiloProcess.Start(server.Home, [.. ArgumentsOf(server)]));
             Assert.False(server.Process.HasExited, $"Server {server.Name} exited unexpectedly.");
             server.Process.Signal(UnixSignal.Continue);
         }
-        foreach (Server server in _servers)
+        foreach (Server server in startable)
             await server.Process!.ReadyAsync();
     }
 
     public override async Task RepairAsync()
     {
+        _isFirstDatabaseDown = false;
         _routes.ForEach(route => route.Open());
         await base.RepairAsync();
         if (_servers.Count > 1)
