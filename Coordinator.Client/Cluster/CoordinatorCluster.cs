@@ -21,6 +21,9 @@ public class CoordinatorCluster
     /// <summary>Initializes a new instance of the <see cref="CoordinatorCluster"/> class for mocking.</summary>
     protected CoordinatorCluster() => _groups = null!;
 
+    /// <summary>Describes a grace period in any group of a server in this process, or is null.</summary>
+    internal string? LocalGracePeriod => _groups?.Options.LocalServer?.GracePeriod;
+
     /// <summary>
     /// Gets the number of groups, which is fixed when the cluster is created. Groups are numbered from 0.
     /// </summary>

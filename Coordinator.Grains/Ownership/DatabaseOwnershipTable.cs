@@ -18,8 +18,8 @@ internal sealed record DatabaseUsageClaim(string Cluster, string Silo, int? Hear
 /// </remarks>
 internal sealed class DatabaseOwnershipTable(ConnectionSource tables, string clusterId, SiloAddress silo)
 {
-    /// <summary>A query that returns whether any silo has a claim.</summary>
-    public const string IsClaimedSql = $"SELECT EXISTS (SELECT FROM {Table} WHERE service = {Service})";
+    /// <summary>A query whose result changes with each renewal of a claim, and is null without claims.</summary>
+    public const string RenewalsSql = $"SELECT sum(version) FROM {Table} WHERE service = {Service}";
 
     private const string Table = "coordinator_orleans.grain_state";
     private const string Service = "'coordinator.owner'";

@@ -1,7 +1,8 @@
 using Coordinator.Contracts;
-using Coordinator.Grains.Storage;
+using Coordinator.Grains;
 using Coordinator.Peers.Startup;
-using Coordinator.Server.Hosts;
+using Coordinator.Peers.Storage;
+using Npgsql;
 
 namespace Coordinator.Silo.Hosting;
 
@@ -14,36 +15,55 @@ internal static class PendingRestoreWaiter
     /// <summary>Returns whether the files are missing, and other servers can use this server's databases.</summary>
     public static bool Applies(CoordinatorOptions options) => options is { Orleans.PrivateDatabases: 0, ConnectionString: not null, Restore.IsMissing: true };
 
-    /// <exception cref="StartupException">The database is unusable or contains another cluster.</exception>
-    public static async Task WaitAsync(CoordinatorOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken stopping)
+    /// <summary>Waits until any database contains a restored cluster. The other databases can be unavailable.</summary>
+    /// <exception cref="StartupException">A database contains a cluster that was not restored.</exception>
+    public static async Task WaitAsync(CoordinatorOptions options, ILogger logger, TimeProvider time, CancellationToken stopping)
     {
         string path = options.Restore!.File;
-        loggers.CreateLogger("Coordinator").WaitingForRestore(path);
-        // A bootstrap writes first to the database whose name sorts first.
-        string connectionString = options.Orleans!.Databases.OrderBy(one => one.Key, StringComparer.Ordinal).Select(one => one.Value)
-            .FirstOrDefault(options.ConnectionString!);
-        try
+        logger.WaitingForRestore(path);
+        using CancellationTokenSource found = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        Task<bool>[] polls = [.. options.Orleans!.Databases.Values.DefaultIfEmpty(options.ConnectionString!).Select(PollAsync)];
+        Task<bool> first = await Task.WhenAny(polls);
+        await found.CancelAsync();
+        await ((Task)Task.WhenAll(polls)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!await first)
         {
-            await using PeerDatabase database = await PeerDatabase.OpenAsync(
-                new() { ConnectionString = connectionString, AllowFsyncOff = options.AllowFsyncOff }, time, loggers, stopping);
-            while (await database.ReadClusterAsync(stopping) is null)
-                await Task.Delay(Interval, time, stopping);
-            if (!await IsRestoredAsync(database, stopping))
-            {
-                throw new StartupException(
-                    ExitCode.GroupNotStarted,
-                    $"No snapshot files were found at {path}, and the database contains a cluster that was not restored. "
-                    + "A restore requires empty databases. To use the existing cluster, start without --restore.");
-            }
+            throw new StartupException(
+                ExitCode.GroupNotStarted,
+                $"No snapshot files were found at {path}, and the database contains a cluster that was not restored. "
+                + "A restore requires empty databases. To use the existing cluster, start without --restore.");
         }
-        catch (Exception e) when (e is not StartupException && SiloHost.ToStartupException(e, connectionString) is { } explained)
+
+        async Task<bool> PollAsync(string connectionString)
         {
-            throw explained;
+            await using MembershipDatabase database = new("restore", connectionString);
+            string? logged = null;
+            while (true)
+            {
+                try
+                {
+                    await using NpgsqlConnection connection = await database.Source.OpenConnectionAsync(found.Token);
+                    if (await IsRestoredAsync(connection) is { } isRestored)
+                        return isRestored;
+                }
+                catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
+                {
+                    if (e.Message != logged && !found.IsCancellationRequested)
+                        StorageLogMessages.OpenWaits(logger, logged = e.Message);
+                }
+                await Task.Delay(Interval, time, found.Token);
+            }
         }
     }
 
-    private static async Task<bool> IsRestoredAsync(PeerDatabase database, CancellationToken stopping) =>
-        await database.ReadSiloAsync(stopping) is { Bootstrap: { } bootstrap }
+    /// <summary>Reads without creating a schema, which the restoring server would take for a cluster.</summary>
+    /// <returns>Null if the database has no cluster yet.</returns>
+    private static async Task<bool?> IsRestoredAsync(NpgsqlConnection connection)
+    {
+        if (await SchemaMigrator.ReadVersionAsync(connection, int.MaxValue) == 0 || await ClusterBootstrapStore.ReadAsync(connection) is null)
+            return null;
+        return await DatabaseOwnerStore.ReadAsync(connection) is { Bootstrap: { } bootstrap }
             ? ClusterBootstrap.Parser.ParseFrom(bootstrap).Restore is not null
-            : await database.ReadRestoredAsync(stopping) is not null;
+            : await RestoreRecordStore.ReadAsync(connection) is not null;
+    }
 }

@@ -196,7 +196,7 @@ internal sealed class ServerProcessRunner : IDisposable
             Orleans = orleans with { Databases = await _postgres.StartForPeersAsync(orleans.PrivateDatabases, stopping) },
         };
         if (options.Restore is not null && _restore is null)
-            await PendingRestoreWaiter.WaitAsync(options, _web.Loggers, _time, stopping);
+            await PendingRestoreWaiter.WaitAsync(options, _logger, _time, stopping);
         _host = new HostSupervisor(connectionString, options, _restore, _web, _monitor!, _logger, _time);
         await _host.StartAsync(stopping);
         if (_web.IsLogHumanReadable)

@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Coordinator.Client;
+using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
 using Coordinator.Tests.Control;
 using Coordinator.Tests.Documentation;
@@ -55,6 +56,7 @@ public sealed partial class DisasterProcedureTests(PostgresServer postgres) : IC
         await UseEmptyDatabasesAsync();
         SiloProcess withoutFiles = Start(1, restore);
         await withoutFiles.WroteAsync("waits for another server");
+        Assert.False(await DatabaseContents.HasClusterAsync(postgres.ConnectionString(_databases[0])));
         await Start(0, restore).ReadyAsync();
         await withoutFiles.ReadyAsync();
 

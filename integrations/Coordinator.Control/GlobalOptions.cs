@@ -93,6 +93,8 @@ internal static class GlobalOptions
         }
         if (!isConfig && database.IsOffline)
             await Console.Error.WriteLineAsync("coordctl: No application instance responded, so this command uses the stored state.");
+        if (database.HasUnresponsiveSilos)
+            await Console.Error.WriteLineAsync("coordctl: The application's silos are running but did not respond. A change interrupts their peers briefly.");
         Databases.Add(parsed, database);
         return database;
     }

@@ -35,6 +35,8 @@ internal sealed class ReadinessHealthCheck(CoordinatorClient client, Coordinator
     private async Task<HealthCheckResult> CheckGracePeriodAsync(CancellationToken timeout)
     {
         const string Available = "The cluster is available.";
+        if (client.Cluster.LocalGracePeriod is { } local)
+            return HealthCheckResult.Degraded(local);
         try
         {
             GroupInfo group = await client.Cluster.DescribeAsync(await client.Cluster.GroupOfAsync(options.Key, timeout), timeout);

@@ -41,6 +41,12 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
     /// <summary>Whether this process serves the requests, because no instance accepted its invitation.</summary>
     public bool IsOffline => _offline is not null;
 
+    /// <summary>
+    /// Whether an application's own silos run but accept no invitation. Changes stay allowed, because silos that were
+    /// registered with an options object never accept one.
+    /// </summary>
+    public bool HasUnresponsiveSilos { get; private set; }
+
     /// <summary>Whether the database contained no cluster when this connection was opened.</summary>
     public bool IsEmpty => _offline?.ClusterId == Guid.Empty;
 
@@ -96,9 +102,10 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
         {
             List<InstanceMembershipEntry> listed = await UnreachableInstanceDetector.ReadAsync(connection, cancellationToken);
             // An application's own silos can store their membership elsewhere.
-            await using NpgsqlCommand claimed = new(DatabaseOwnershipTable.IsClaimedSql, connection);
+            await using NpgsqlCommand claimed = new(DatabaseOwnershipTable.RenewalsSql, connection);
+            long? renewals = await claimed.ExecuteScalarAsync(cancellationToken) as long?;
             bool mightRun = listed.Count > 0 || await PrimaryInstanceRow.ReadAsync(connection, cancellationToken) is { Address: not null, Lives: true }
-                || await claimed.ExecuteScalarAsync(cancellationToken) is true;
+                || renewals is not null;
             for (int invitations = 0; mightRun && invitations < MaxInvitations; invitations++)
             {
                 if (await InviteAsync(cancellationToken))
@@ -109,6 +116,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
                 listed = [.. now.Where(one => listed.Any(former => former != one && (former.Place, former.Generation) == (one.Place, one.Generation)))];
                 mightRun = listed.Count > 0;
             }
+            HasUnresponsiveSilos = !mightRun && await claimed.ExecuteScalarAsync(cancellationToken) is long latest && latest != renewals;
             if (mightRun)
             {
                 objection = "Processes are using this database, but none responded. They are still starting, run an earlier version, "
