@@ -83,9 +83,9 @@ public partial class CoordinatorJobs
 
     /// <summary>Reports the due times of a job that were skipped or that wait for a slot.</summary>
     /// <returns>
-    /// Whether the cluster recorded skipped times. It ignores a repeated or outdated report, and every report below
-    /// feature level 13.
+    /// Whether the cluster recorded skipped times. It ignores a repeated or outdated report.
     /// </returns>
+    /// <exception cref="CoordinatorException">The cluster is below feature level 13.</exception>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<bool> ReportAsync(string name, DueTimeReport report, CancellationToken cancellationToken)
     {
@@ -93,7 +93,7 @@ public partial class CoordinatorJobs
         {
             return await PutOnceAsync(new PutJob { Name = name, Report = report }, cancellationToken).ConfigureAwait(false) > 0;
         }
-        catch (CoordinatorException e) when (e.Code is ErrorCode.MemberNotUpgraded or ErrorCode.ScheduleReplaced or ErrorCode.JobNotFound)
+        catch (CoordinatorException e) when (e.Code is ErrorCode.ScheduleReplaced or ErrorCode.JobNotFound)
         {
             return false;
         }

@@ -176,7 +176,8 @@ internal sealed class JobLoop(
 
     private async Task ReportDueTimesAsync(CancellationToken stopping)
     {
-        if (state.FindUnreported(time.GetUtcNow()) is { } report && await followers.ReportAsync(client.Jobs, state, report, stopping))
+        DueTimeReport? report = followers.AcceptsReports(client.Jobs) ? state.FindUnreported(time.GetUtcNow()) : null;
+        if (report is not null && await followers.ReportAsync(client.Jobs, state, report, stopping))
             LogSkipped(report);
     }
 

@@ -12,11 +12,14 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogger news)
 {
+    private static readonly TimeSpan UpgradeCheckInterval = TimeSpan.FromMinutes(1);
+
     /// <summary>Limits concurrent registrations, so that they do not use up the client's open requests.</summary>
     private readonly FairConcurrencyLimiter _requests = new(64);
     private readonly JobSessionAllocator _sessions = new();
     private readonly ConcurrentDictionary<(CoordinatorJobs, int), GroupJobWatcher> _groups = new();
     private readonly ConcurrentDictionary<LocalJobState, GroupJobWatcher> _ofJobs = new();
+    private readonly ConcurrentDictionary<CoordinatorJobs, long> _reportRejectedAt = new();
 
     /// <summary>
     /// Returns whether a job is registered and its state is being watched. Returns <see langword="false"/> if the job
@@ -58,11 +61,23 @@ internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogge
         }
     }
 
-    /// <inheritdoc cref="CoordinatorJobs.ReportAsync"/>
+    /// <summary>Returns false if the client's cluster has recently been below the feature level for reports.</summary>
+    public bool AcceptsReports(CoordinatorJobs ofClient) =>
+        !_reportRejectedAt.TryGetValue(ofClient, out long at) || time.GetElapsedTime(at) >= UpgradeCheckInterval;
+
+    /// <summary>Reports due times, and returns whether the cluster recorded skipped times.</summary>
     public async Task<bool> ReportAsync(CoordinatorJobs ofClient, LocalJobState state, DueTimeReport report, CancellationToken stopping)
     {
         using IDisposable slot = await _requests.EnterAsync(stopping);
-        return await ofClient.ReportAsync(state.Name, report, stopping);
+        try
+        {
+            return AcceptsReports(ofClient) && await ofClient.ReportAsync(state.Name, report, stopping);
+        }
+        catch (CoordinatorException e) when (e.Code == ErrorCode.MemberNotUpgraded)
+        {
+            _reportRejectedAt[ofClient] = time.GetTimestamp();
+            return false;
+        }
     }
 
     /// <summary>
