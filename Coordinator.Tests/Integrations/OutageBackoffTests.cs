@@ -10,6 +10,7 @@ public sealed class OutageBackoffTests
     [InlineData(null, 0.5, 1)]
     [InlineData(ErrorCode.NoQuorum, 0.5, 1)]
     [InlineData(ErrorCode.SessionNotFound, 0.5, 1)]
+    [InlineData(ErrorCode.Overloaded, 30, 60)]
     [InlineData(ErrorCode.PermissionDenied, 30, 60)]
     public void The_retry_delay_grows_after_rejections_but_not_during_an_outage(ErrorCode? code, double minSeconds, double maxSeconds)
     {

@@ -40,6 +40,38 @@ public sealed class ConnectionSourceTests(PostgresServer server) : StorageTest(s
     }
 
     [Fact]
+    public async Task A_full_server_is_not_left_for_another_writable_host()
+    {
+        PostgresServer stale = await Server.OtherAsync();
+        await Server.ExecuteAsync("CREATE ROLE crowded LOGIN PASSWORD 'p'");
+        await using ConnectionSource source =
+            Open($"{Server.ConnectionString("postgres", $"{Server.SocketFolder},{stale.SocketFolder}")};Username=crowded;Password=p");
+        await RunAsync(source, Backend);
+        await stale.ExecuteAsync("CREATE ROLE crowded LOGIN PASSWORD 'p'");
+        await Server.ExecuteAsync("ALTER ROLE crowded CONNECTION LIMIT 0");
+
+        source.Reconnect();
+
+        await Assert.ThrowsAsync<PostgresException>(() => RunAsync(source, Backend));
+    }
+
+    [Fact]
+    public async Task The_previous_user_stays_connected_until_the_new_user_can_log_in()
+    {
+        using RecordedLog log = new();
+        string configured = Direct;
+        await using ConnectionSource source = new(Direct, new ConfiguredLogin(Direct, () => configured, log), ConnectionProfile.Heartbeats);
+        object? backend = await RunAsync(source, Backend);
+
+        configured += ";Username=successor;Password=p";
+        Assert.Equal(backend, await RunAsync(source, Backend));
+        await Server.ExecuteAsync("CREATE ROLE successor LOGIN PASSWORD 'p'");
+
+        Assert.Equal("successor", await RunAsync(source, "SELECT current_user::text"));
+        Assert.Equal([3083], log.Lines.Select(line => line.Id));
+    }
+
+    [Fact]
     public async Task Heartbeats_keep_the_commit_mode_of_the_database()
     {
         await ExecuteAsync($"ALTER DATABASE {Database} SET synchronous_commit = local");

@@ -16,7 +16,8 @@ internal static class OutageBackoffExtensions
     public static TimeSpan NextDelayAfter(this ExponentialBackoff backoff, Exception failure)
     {
         bool isOutage = failure is TimeoutException or CoordinatorException { Code: ErrorCode.SessionNotFound }
-            || (failure is CoordinatorException rejected && ErrorCodeClassifier.IsTransient(rejected.Code));
+            || (failure is CoordinatorException { Code: not (ErrorCode.Overloaded or ErrorCode.TooManyOpenRequests) } rejected
+                && ErrorCodeClassifier.IsTransient(rejected.Code));
         if (!isOutage)
             return backoff.NextDelayWithJitter();
         backoff.Reset();

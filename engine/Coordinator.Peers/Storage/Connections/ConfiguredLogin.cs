@@ -13,10 +13,17 @@ internal sealed class ConfiguredLogin(string connectionString, Func<string?> rea
     private readonly NpgsqlConnectionStringBuilder _first = ConnectionStringReader.Read(connectionString);
     private (string? User, string? Password)? _changed;
     private string _text = connectionString;
+    private string? _reported;
 
     private (string? User, string? Password) Current => _changed ?? (_first.Username, _first.Password);
 
     public override string? ReadUser() => Read().User;
+
+    public override void ReportRejected(Exception failure)
+    {
+        if (Interlocked.Exchange(ref _reported, failure.Message) != failure.Message)
+            StorageLogMessages.ConnectionStringIgnored(log, failure.Message);
+    }
 
     public override void ApplyTo(NpgsqlDataSourceBuilder builder)
     {

@@ -12,7 +12,7 @@ namespace Coordinator.Peers.Storage;
 /// credentials of a <see cref="DatabaseLogin"/> and a <see cref="ConnectionProfile"/>. This type is thread-safe.
 /// </summary>
 /// <remarks>
-/// Invariants: no connection is handed out whose server or user is known to have been replaced. A working connection is
+/// Invariants: no connection is handed out whose server is known to have been replaced. A working connection is
 /// never closed for its age, and never waits for a search for another host.
 /// </remarks>
 [SuppressMessage("ApiDesign", "RS0030", Justification = "This is the only place that opens connections.")]
@@ -28,6 +28,9 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
     private readonly ConnectionProfile _profile;
     private readonly Func<NpgsqlConnection, Task>? _verify;
     private volatile Pool? _pool;
+
+    // The pool of the previous user, which stays open until the new user has logged in.
+    private volatile Pool? _former;
     private volatile bool _isConnected;
     private volatile bool _needsCancelRequests;
     private bool _isDisposed;
@@ -86,6 +89,7 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
     {
         _isConnected = false;
         _pool?.Source.Clear();
+        _former?.Source.Clear();
     }
 
     /// <summary>Like <see cref="Clear"/>, but also makes the next connection search for the writable host.</summary>
@@ -100,6 +104,7 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         lock (_gate)
             _isDisposed = true;
         _pool?.Source.Dispose();
+        CloseFormer();
     }
 
     public ValueTask DisposeAsync()
@@ -110,6 +115,7 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
 
     private async Task<NpgsqlConnection> OpenAsync(bool blocks, CancellationToken cancellationToken)
     {
+        bool isNewUserRejected = false;
         while (true)
         {
             Pool? pool = null;
@@ -120,7 +126,7 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
                     Task<string> search = Route.ChooseAsync(Probe);
                     _ = blocks ? search.GetAwaiter().GetResult() : await search.WaitAsync(cancellationToken);
                 }
-                pool = CurrentPool();
+                pool = (isNewUserRejected ? _former : null) ?? CurrentPool();
                 NpgsqlConnection? connection = blocks ? pool.Source.OpenConnection()
                     : SelectsHost ? await OpenUnlessHostChangesAsync(pool, cancellationToken)
                     : await pool.Source.OpenConnectionAsync(cancellationToken);
@@ -131,7 +137,12 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
             {
                 // Another caller has just replaced the pool.
             }
-            catch (Exception e) when (!IsLoginRejected(e))
+            catch (Exception e) when (IsLoginRejected(e) && !isNewUserRejected && _former is not null)
+            {
+                isNewUserRejected = true;
+                _login?.ReportRejected(e);
+            }
+            catch (Exception e) when (!IsLoginRejected(e) && e is not OperationCanceledException)
             {
                 // A caller can time out while it waits behind a blocked commit. Other failures show a lost server.
                 if (e is NpgsqlException { InnerException: not TimeoutException })
@@ -168,7 +179,7 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
 
     private bool TryAccept(Pool pool, NpgsqlConnection connection)
     {
-        if (pool != _pool || IsOutdated(connection))
+        if ((pool != _pool && pool != _former) || IsOutdated(connection))
         {
             pool.Source.Clear();
             connection.Dispose();
@@ -177,6 +188,8 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         // Use a read-only connection only once, because the endpoint might soon lead to the primary.
         if (OriginOf(connection) is { IsReadOnly: true })
             pool.Source.Clear();
+        if (pool == _pool)
+            CloseFormer();
         _isConnected = true;
         if (SelectsHost)
         {
@@ -188,6 +201,8 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         }
         return true;
     }
+
+    private void CloseFormer() => Interlocked.Exchange(ref _former, null)?.Source.Dispose();
 
     private void Doubt(Pool pool)
     {
@@ -209,7 +224,12 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
                 builder.UsePhysicalConnectionInitializer(connection => Initialize(connection, host), connection => InitializeAsync(connection, host));
             }));
             _pool = next;
-            previous?.Source.Dispose();
+            if (previous?.Host != host)
+                CloseFormer();
+            if (previous?.Host == host && _former is null)
+                _former = previous;
+            else
+                previous?.Source.Dispose();
             return next;
         }
     }
@@ -217,8 +237,16 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
     private PostgresServerState Probe(string host)
     {
         using NpgsqlDataSource source = DataSourceFactory.Create(_connectionString, host, _login, ConnectionProfile.Probe, SuppressCancelRequests);
-        using NpgsqlConnection connection = source.OpenConnection();
-        return PostgresServerState.Read(connection);
+        try
+        {
+            using NpgsqlConnection connection = source.OpenConnection();
+            return PostgresServerState.Read(connection);
+        }
+        // Keep the current host, whose open connections still work. Another writable host could be a former primary.
+        catch (PostgresException e) when (IsLoginRejected(e) && host == Route.Host)
+        {
+            return new PostgresServerState(StartedAt: 0, IsDirect: false, DetectsDisconnect: false, IsStandby: false, IsReadOnly: false, AwaitsStandby: false);
+        }
     }
 
     private void SuppressCancelRequests(NpgsqlDataSourceBuilder builder) =>
