@@ -124,7 +124,8 @@ public static partial class CommandRules
             return (ErrorCode.InvalidTtl,
                 $"The TTL must be between {TtlMinUs} µs (0.5 s) and {TtlMaxUs} µs (1 day), but is {create.TtlUs} µs.");
         }
-
+        if (create.ProvisionalTtlUs != 0 && (create.ProvisionalTtlUs < TtlMinUs || create.ProvisionalTtlUs > create.TtlUs))
+            return (ErrorCode.InvalidTtl, $"The provisional TTL must be between {TtlMinUs} µs (0.5 s) and the TTL, but is {create.ProvisionalTtlUs} µs.");
         return ResourceName.LabelProblem(create.Metadata) is { } problem ? Invalid($"Invalid metadata: {problem}") : null;
     }
 

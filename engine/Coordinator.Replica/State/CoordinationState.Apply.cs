@@ -271,7 +271,10 @@ public sealed partial class CoordinationState
             return Reject(ErrorCode.SessionNotFound);
         if (command.Identity is not null)
             Quotas.ChangeOwner(session, session.Owner.AfterUseBy(Access.PrincipalOf(command.Identity)));
-        return WithOperations(ExecuteOnce(session, command, context));
+        ApplyResult result = WithOperations(ExecuteOnce(session, command, context));
+        if (command.AcquireLock is not null && result.Result.Outcome == Outcome.Granted)
+            result.Result.TtlUs = Sessions.CollectGrant(session, command.RequestId, context.LogTimeUs);
+        return result;
     }
 
     private ApplyResult ExecuteChange(Command? command, ConfChangeV2 change, in EntryApplyContext context)

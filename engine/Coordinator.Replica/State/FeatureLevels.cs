@@ -122,6 +122,9 @@ public static class FeatureLevels
     /// <summary>The level from which a server can expire the session of a process that has exited.</summary>
     internal const int ExpiryOnExit = 11;
 
+    /// <summary>The level from which a session can have a shorter TTL until its caller collects a grant.</summary>
+    internal const int ProvisionalSessions = 13;
+
     /// <summary>The leader can acknowledge a release before it writes the release (safety rule 32).</summary>
     internal const int OrderedReleases = 11;
 
@@ -236,6 +239,11 @@ public static class FeatureLevels
             command = command.Clone();
             command.PutJob?.Report = null;
             command.AcquireLock?.Run.Report = null;
+        }
+        if (command.CreateSession is { ProvisionalTtlUs: not 0 } && level < ProvisionalSessions)
+        {
+            command = command.Clone();
+            command.CreateSession.ProvisionalTtlUs = 0;
         }
         if (command.ValidationBasis is not null && level < ValidationGuards)
             command = new Command(command) { ValidationBasis = null };

@@ -25,7 +25,7 @@ internal readonly record struct GracePeriod(long LocksUs, long LeasesUs)
     {
         GracePeriod ttl = default, delay = default;
         foreach (Session session in state.Sessions.ById.All())
-            ttl = ttl.AtLeast(new(session.TtlUs, 0));
+            ttl = ttl.AtLeast(new(session.FullTtlUs, 0));
         foreach (LockClaim claim in state.Holdings.Claims())
         {
             if (claim.Lease is { } lease)

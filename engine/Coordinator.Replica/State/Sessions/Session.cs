@@ -6,7 +6,13 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed class Session(long id) : ExpiringItem(id)
 {
-    public required long TtlUs { get; init; }
+    public required long TtlUs { get; set; }
+
+    /// <summary>The TTL after a grant is collected, or 0 if the session never had a provisional TTL.</summary>
+    public long GrantTtlUs { get; init; }
+
+    /// <summary>The TTL that the session has or can later get.</summary>
+    public long FullTtlUs => Math.Max(TtlUs, GrantTtlUs);
 
     /// <summary>
     /// The nonce that identifies retries of the session's creation, or <see langword="null"/> if it had none.

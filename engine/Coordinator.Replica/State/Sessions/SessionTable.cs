@@ -39,22 +39,40 @@ internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, Quo
         CreateSession create = command.CreateSession;
         if (FindRepeated(create) is { } live)
         {
-            KeepAlive(live, context.LogTimeUs);
+            // The caller recognizes another request's session by its TTL, and must not keep that session alive.
+            if (create.ProvisionalTtlUs == 0 || create.TtlUs == live.FullTtlUs)
+                KeepAlive(live, context.LogTimeUs);
             return Created(live);
         }
         if (Count >= settings.SessionsMax)
             return new CommandResult { Error = ErrorCode.TooManySessions };
+        (long ttlUs, long grantTtlUs) = create.ProvisionalTtlUs == 0 ? (create.TtlUs, 0) : (create.ProvisionalTtlUs, create.TtlUs);
         var session = new Session(context.Index)
         {
-            TtlUs = create.TtlUs,
+            TtlUs = ttlUs,
+            GrantTtlUs = grantTtlUs,
             Nonce = NonceOf(create),
             Metadata = create.Metadata,
             Owner = owner,
             CreatedUs = context.LogTimeUs,
-            DueUs = EntryApplyContext.After(context.LogTimeUs, create.TtlUs),
+            DueUs = EntryApplyContext.After(context.LogTimeUs, ttlUs),
         };
         Add(session);
         return Created(session);
+    }
+
+    /// <summary>
+    /// Renews a session that began with a provisional TTL for its full TTL, if it holds the grant of an acquire. The
+    /// acquire shows that the caller is alive, unlike an entry that ends its wait (safety rule 16).
+    /// </summary>
+    /// <returns>The new TTL, or 0 if nothing changed.</returns>
+    public long CollectGrant(Session session, long requestId, long nowUs)
+    {
+        if (session.GrantTtlUs == 0 || session.FindClaimByRequest(requestId) is not { IsHolding: true })
+            return 0;
+        session.TtlUs = session.GrantTtlUs;
+        KeepAlive(session, nowUs);
+        return session.TtlUs;
     }
 
     /// <summary>
@@ -112,5 +130,5 @@ internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, Quo
         create.Nonce.IsEmpty ? null : BinaryPrimitives.ReadUInt128BigEndian(create.Nonce.Span);
 
     private static CommandResult Created(Session session) =>
-        new() { Outcome = Outcome.Done, SessionId = session.Id, TtlUs = session.TtlUs };
+        new() { Outcome = Outcome.Done, SessionId = session.Id, TtlUs = session.FullTtlUs };
 }

@@ -18,6 +18,8 @@ internal static class SessionSnapshotSection
         writer.Text(session.Metadata);
         AccessSnapshotSection.Write(session.Owner, level, writer);
         writer.Int64(session.NoticeIndex);
+        if (level >= FeatureLevels.ProvisionalSessions)
+            writer.Int64(session.GrantTtlUs);
         writer.Int64(session.Requests.AnsweredBelow);
         writer.Int32(session.Requests.Count);
     }
@@ -81,7 +83,16 @@ internal static class SessionSnapshotSection
             Metadata = StateSnapshotSerializer.ReadLabel(reader, "a session's metadata"),
             Owner = AccessSnapshotSection.ReadPrincipal(state, reader),
             NoticeIndex = reader.Int64("a session's notice index", id, state.AppliedIndex),
+            GrantTtlUs = state.FeatureLevel >= FeatureLevels.ProvisionalSessions ? ReadGrantTtl(reader, ttlUs) : 0,
         };
+    }
+
+    private static long ReadGrantTtl(SnapshotReader reader, long ttlUs)
+    {
+        long grantTtlUs = reader.Int64("the TTL of a session's grant", 0, CommandRules.TtlMaxUs);
+        if (grantTtlUs != 0 && grantTtlUs < ttlUs)
+            reader.Fail("the provisional TTL of a session exceeds the TTL of its grant.");
+        return grantTtlUs;
     }
 
     private static void ReadRequests(CoordinationState state, SnapshotReader reader, RequestResultTable requests)
