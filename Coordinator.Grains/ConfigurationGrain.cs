@@ -28,7 +28,7 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
         PutConfig put = new() { Key = Name, Value = ByteString.CopyFrom(request.Bytes), ContentType = request.ContentType };
         if (request.ExpectedRevision is { } expected)
             put.ExpectedModifyRevision = expected;
-        return await WriteAsync(new Command { PutConfig = put }, request.Nonce);
+        return await WriteAsync(new Command { PutConfig = put }, request.Nonce, request.IsWithdrawal);
     }
 
     public async Task<bool> DeleteAsync(DeleteRequest request)
@@ -37,7 +37,7 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
         DeleteConfig delete = new() { Key = Name };
         if (request.ExpectedRevision is { } expected)
             delete.ExpectedModifyRevision = expected;
-        return await WriteAsync(new Command { DeleteConfig = delete }, request.Nonce) is not null;
+        return await WriteAsync(new Command { DeleteConfig = delete }, request.Nonce, request.IsWithdrawal) is not null;
     }
 
     public async Task<ConfigurationChange?> WaitForChangeAsync(long knownRevision, TimeSpan wait, CancellationToken cancellationToken)
@@ -49,7 +49,7 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
         {
             while (true)
             {
-                (ConfigurationValue? value, long groupRevision) = await ReadAsync();
+                (ConfigurationValue? value, long groupRevision) = await ReadAfterOutageAsync(ended.Token);
                 if ((value?.Revision ?? 0) != knownRevision)
                     return new ConfigurationChange(value);
                 Watch watch = new() { Config = new() { Key = Name, FromRevision = groupRevision + 1 } };
@@ -69,10 +69,26 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
         {
             if (page.Events.Count > 0)
                 return;
-            if (page.Error is not (ErrorCode.Ok or ErrorCode.Compacted) && !ApiGrainRequestSender.IsTransient(page.Error))
+            if (page.Error is not (ErrorCode.Ok or ErrorCode.Compacted) && !CoordinatorGrainException.IsTransient(page.Error))
                 throw ApiGrainRequestSender.Failure(page.Error, page.Message);
         }
         await Task.Delay(ApiGrainRequestSender.RetryDelay, cancellationToken);
+    }
+
+    /// <summary>Reads the key, and reports an outage only if it lasts until the end of the wait.</summary>
+    private async Task<(ConfigurationValue? Value, long GroupRevision)> ReadAfterOutageAsync(CancellationToken waitEnded)
+    {
+        while (true)
+        {
+            try
+            {
+                return await ReadAsync();
+            }
+            catch (CoordinatorGrainException e) when (CoordinatorGrainException.IsTransient(e.Code) && !waitEnded.IsCancellationRequested)
+            {
+                await Task.Delay(ApiGrainRequestSender.RetryDelay, CancellationToken.None);
+            }
+        }
     }
 
     private async Task<(ConfigurationValue? Value, long GroupRevision)> ReadAsync()
@@ -81,9 +97,9 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
         return (response.Entries is [var entry] ? new(entry.Value.ToByteArray(), entry.ContentType, entry.ModifyRevision) : null, response.Position.Revision);
     }
 
-    private async Task<long?> WriteAsync(Command write, Guid nonce)
+    private async Task<long?> WriteAsync(Command write, Guid nonce, bool isWithdrawal)
     {
-        CommandResult result = await ConfigWriteSessionPool.ExecuteAsync(Requests, write, nonce, ErrorCode.ConditionFailed, ErrorCode.KeyNotFound);
+        CommandResult result = await ConfigWriteSessionPool.ExecuteAsync(Requests, write, nonce, isWithdrawal);
         return result.Error == ErrorCode.Ok ? result.Revision : null;
     }
 }

@@ -38,8 +38,7 @@ internal sealed class LeaseGrain(IGrainGateway gateway) : Grain, ILeaseGrain
     public Task ReleaseAsync(LeaseGrant grant)
     {
         ArgumentNullException.ThrowIfNull(grant);
-        Requests.CheckGrant(grant.Name);
-        return Requests.ExecuteAsync(new Command { ReleaseLease = new() { Name = Name, LeaseId = grant.FencingToken } }, ErrorCode.LeaseNotFound);
+        return Requests.ReleaseAsync(grant);
     }
 
     public Task<GrantStatus> DescribeAsync() => Requests.DescribeAsync(HoldingKind.Lease);

@@ -58,7 +58,7 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Forw
     public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
         // Safety does not depend on this wait for the peer to stop. The next activation increments the storage epoch,
         // and any later write from this activation then fails. The _peer field is null if the grain key was invalid.
-        _peer?.DisposeAsync().AsTask().WaitAsync(cancellationToken) ?? Task.CompletedTask;
+        _peer?.StopWithGrainAsync().WaitAsync(cancellationToken) ?? Task.CompletedTask;
 
     public Task ReceiveMessageAsync(byte[] envelope)
     {

@@ -41,11 +41,24 @@ internal sealed class OrleansGroupRunner(
         await Task.WhenAll(groups.Select(group => group.StopPeersAsync()));
     }
 
+    /// <summary>
+    /// Keeps the local peers running until disposal, so that the last silo's grains can release their locks while they
+    /// are deactivated. Local peers communicate without grain calls.
+    /// </summary>
+    public Task KeepPeersAsync()
+    {
+        foreach (OrleansRaftGroup group in groups)
+            group.PeersOutliveGrains = true;
+        return peers.StopAsync();
+    }
+
     /// <summary>Stops the remaining local peers and then closes the databases.</summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return;
+        if (groups[0].PeersOutliveGrains)
+            await StopPeersAsync();
         await _stopping.CancelAsync();
         await _running;
         cluster.Cancel();

@@ -36,6 +36,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
     private readonly RemoteSiloStatusCache _others;
     private readonly ILogger _log;
     private readonly ConcurrentDictionary<PeerId, HostedPeer> _hostedPeers = [];
+    private volatile bool _areAllPeersLocal;
 
     public OrleansRaftGroup(
         int group, HostedGroups hosted, OrleansRaftGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, ILocalSiloDetails silo,
@@ -93,6 +94,9 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
         return hosted;
     }
 
+    /// <summary>Whether the last silo is stopping. See <see cref="OrleansGroupRunner.KeepPeersAsync"/>.</summary>
+    public bool PeersOutliveGrains { get; set; }
+
     public void StopHosting(HostedPeer hosted)
     {
         if (_hostedPeers.TryRemove(KeyValuePair.Create(hosted.Key.Peer, hosted)))
@@ -112,6 +116,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
             replica, activated, database, _storage.Owner, _grains.Send, Gateway.SessionEnded, () => Changed(hosted), Time, _log)
         {
             Addition = addition,
+            AreAllPeersLocal = Options.OwnsMembership ? null : () => _areAllPeersLocal,
             RenewsStorage = Options.RenewsStorage,
             TurnEnded = Hosted.PeerStatusChanged,
         });
@@ -123,7 +128,9 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
         Hosted.Attach(() => _hostedPeers.Values.Select(one => one.Loop).OfType<PeerLoop>());
         Publish(hosted.Key.Peer);
         // If all peers are local, as on a silo that starts alone, start the election immediately.
-        if (Hosted.Peers.Count == _locations.PeersOf(Group).Count)
+        lock (_publishing)
+            _areAllPeersLocal = Hosted.Peers.Count == _locations.PeersOf(Group).Count;
+        if (_areAllPeersLocal)
             Hosted.BeginElection();
     }
 

@@ -147,7 +147,7 @@ internal static class OrleansGroupExtensions
 /// </remarks>
 internal sealed class OrleansGroupLifecycleParticipant(
     OrleansGroupRunner groups, IReadOnlyList<GroupGateway> gateways, OrleansGroupOptions options, OwnMembershipMonitor standing,
-    IServiceProvider services, ILogger<OrleansGroups> log)
+    ISiloStatusOracle silos, IServiceProvider services, ILogger<OrleansGroups> log)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
@@ -181,7 +181,8 @@ internal sealed class OrleansGroupLifecycleParticipant(
 
     private async Task StopAsync()
     {
-        await groups.StopPeersAsync();
+        bool isLast = !options.OwnsMembership && silos.GetActiveSilos().All(silos.SiloAddress.Equals);
+        await (isLast ? groups.KeepPeersAsync() : groups.StopPeersAsync());
         await _stopping.CancelAsync();
         await _standing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }

@@ -106,6 +106,9 @@ internal sealed class HostedPeer : IAsyncDisposable
     /// <summary>Stops the peer. Every caller's task completes when the peer has stopped.</summary>
     public ValueTask DisposeAsync() => new(_stop.Value);
 
+    /// <summary>Stops the peer because its grain is deactivated, unless the silo stops the peer later.</summary>
+    public Task StopWithGrainAsync() => _group.PeersOutliveGrains ? Task.CompletedTask : _stop.Value;
+
     /// <summary>
     /// Stops the peer when its grain has been deactivated. This is a fallback, because Orleans does not notify a grain
     /// that is deactivated during its activation or whose activation fails.
@@ -113,7 +116,7 @@ internal sealed class HostedPeer : IAsyncDisposable
     public async Task StopAfterAsync(Task grainEnded)
     {
         await grainEnded.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _stop.Value.ConfigureAwait(false);
+        await StopWithGrainAsync().ConfigureAwait(false);
     }
 
     private async Task StopAsync()

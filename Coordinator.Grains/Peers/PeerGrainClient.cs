@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Coordinator.Client.Orleans;
 using Coordinator.Grains.Orleans;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;

@@ -10,7 +10,8 @@ namespace Coordinator.Grains;
 /// Sends the requests of the API grain for one name, and throws for every error that the grain does not expect.
 /// Invariant: every request is idempotent (safety rule 14), so it is retried during a failover.
 /// </summary>
-internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name)
+/// <param name="abandoned">Ends the wait for a response. By default, the silo's shutdown does.</param>
+internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name, CancellationToken? abandoned = null)
 {
     /// <summary>The ID of the only request in the session of a lock grant.</summary>
     public const long RequestId = 1;
@@ -19,13 +20,15 @@ internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name)
 
     private static readonly TimeSpan RetryTimeout = TimeSpan.FromSeconds(10);
 
+    private static readonly TimeSpan StoppingRetryTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>A sender for requests that free a resource, which a stopping silo still completes.</summary>
+    public ApiGrainRequestSender ForCleanup => new(gateway, name, CancellationToken.None);
+
     private int Group => GroupOfName.Of(name, gateway.Groups);
 
     public static CoordinatorGrainException Failure(ErrorCode code, string? message = null) =>
         new(code, $"{code}. {(string.IsNullOrEmpty(message) ? ErrorText.Of(code) : message)}");
-
-    public static bool IsTransient(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown
-        or ErrorCode.Overloaded or ErrorCode.Stopping or ErrorCode.StorageUnavailable or ErrorCode.DeadlineExceeded or ErrorCode.ReplicaBehind;
 
     public static void CheckWait(TimeSpan wait)
     {
@@ -52,21 +55,36 @@ internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name)
             throw Failure(ErrorCode.InvalidRequest, $"The grant belongs to \"{grantedName}\", but was sent to the grain of \"{name}\".");
     }
 
-    /// <summary>Assigns a command to its own session, which a retry finds again by the nonce.</summary>
-    public async Task OpenSessionAsync(Command command, Guid nonce, TimeSpan ttl)
-    {
-        Validate(command);
-        command.SessionId = await OpenSessionAsync(NonceOf(nonce, command), ttl);
-    }
-
     /// <summary>Creates the session with the given nonce, or renews it if it exists.</summary>
-    public async Task<long> OpenSessionAsync(ByteString nonce, TimeSpan ttl)
+    public Task<CommandResult> OpenSessionAsync(ByteString nonce, TimeSpan ttl, TimeSpan provisionalTtl = default, params ErrorCode[] expected)
     {
-        CreateSession create = new() { Nonce = nonce, TtlUs = ttl.Ticks / TimeSpan.TicksPerMicrosecond, Metadata = "grain request" };
-        return (await ExecuteAsync(new Command { CreateSession = create })).SessionId;
+        CreateSession create = new()
+        {
+            Nonce = nonce,
+            TtlUs = ttl.Ticks / TimeSpan.TicksPerMicrosecond,
+            ProvisionalTtlUs = provisionalTtl.Ticks / TimeSpan.TicksPerMicrosecond,
+            Metadata = "grain request",
+        };
+        return ExecuteAsync(new Command { CreateSession = create }, expected);
     }
 
-    public Task CloseSessionAsync(long sessionId) => ExecuteAsync(new Command { SessionId = sessionId, EndSession = new() }, ErrorCode.SessionNotFound);
+    public Task CloseSessionAsync(long sessionId) =>
+        ForCleanup.ExecuteAsync(new Command { SessionId = sessionId, EndSession = new() }, ErrorCode.SessionNotFound);
+
+    public async Task<SessionInfo?> FindSessionAsync(long sessionId) =>
+        (await QueryAsync(new Query { GetSession = new() { SessionId = sessionId } }, ErrorCode.SessionNotFound)).Sessions.FirstOrDefault();
+
+    public Task ReleaseAsync(LockGrant grant)
+    {
+        CheckGrant(grant.Name);
+        return CloseSessionAsync(grant.SessionId);
+    }
+
+    public Task ReleaseAsync(LeaseGrant grant)
+    {
+        CheckGrant(grant.Name);
+        return ForCleanup.ExecuteAsync(new Command { ReleaseLease = new() { Name = name, LeaseId = grant.FencingToken } }, ErrorCode.LeaseNotFound);
+    }
 
     /// <returns>False if the session has ended.</returns>
     public async Task<bool> KeepAliveAsync(long sessionId) =>
@@ -89,28 +107,26 @@ internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name)
 
     private async Task<T> SendAsync<T>(Func<CancellationToken, Task<T>> send, Func<T, (ErrorCode, string)> errorOf, ErrorCode[] expected)
     {
+        CancellationToken token = abandoned ?? gateway.Stopping;
         bool isInDoubt = false;
         long? failingSince = null;
         try
         {
             while (true)
             {
-                long sentAt = Stopwatch.GetTimestamp();
                 // Leave the grain's scheduler, which can stop before the gateway's work does.
-                T response = await Task.Run(() => send(gateway.Stopping));
+                T response = await (TaskScheduler.Current == TaskScheduler.Default ? send(token) : Task.Run(() => send(token)));
                 (ErrorCode code, string message) = errorOf(response);
                 if (code == ErrorCode.Ok || expected.Contains(code))
                     return response;
-                if (!IsTransient(code))
+                if (!CoordinatorGrainException.IsTransient(code))
                     throw Failure(code, message);
                 // A later rejection does not prove that an earlier attempt had no effect (safety rule 15).
                 isInDoubt |= code == ErrorCode.OutcomeUnknown;
-                // A long wait can outlast several failovers.
-                if (failingSince is null || (code == ErrorCode.OutcomeUnknown && Stopwatch.GetElapsedTime(sentAt) > RetryTimeout))
-                    failingSince = Stopwatch.GetTimestamp();
-                if (Stopwatch.GetElapsedTime(failingSince.Value) > RetryTimeout)
+                failingSince ??= Stopwatch.GetTimestamp();
+                if (Stopwatch.GetElapsedTime(failingSince.Value) > (gateway.Stopping.IsCancellationRequested ? StoppingRetryTimeout : RetryTimeout))
                     throw Failure(isInDoubt ? ErrorCode.OutcomeUnknown : code, $"{message} {gateway.NoticeOf(Group)}".Trim());
-                await Task.Delay(RetryDelay, gateway.Stopping);
+                await Task.Delay(RetryDelay, token);
             }
         }
         catch (OperationCanceledException) when (gateway.Stopping.IsCancellationRequested)

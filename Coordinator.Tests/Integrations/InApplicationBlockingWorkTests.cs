@@ -31,6 +31,19 @@ public sealed class InApplicationBlockingWorkTests(PostgresServer server) : InAp
     }
 
     [Fact]
+    public async Task An_applications_own_silo_serves_synchronous_callers_parallel_loops_and_sleeping_jobs()
+    {
+        using UserProcess application = BlockingApplication.Start(ConnectionString, Folder, connections: null);
+        await application.ReadAsync("ready");
+
+        await ExpectAsync(application, "callers", $"acquired {BlockingApplication.Callers}");
+        await ExpectAsync(application, "parallel", "starved");
+        await ExpectAsync(application, "use", "served");
+        await ExpectAsync(application, "", "held True");
+        await ExpectAsync(application, "jobs", $"billed {BlockingApplication.Tenants}");
+    }
+
+    [Fact]
     public async Task Two_starved_instances_exchange_messages_and_the_primary_role_through_the_database()
     {
         using UserProcess primary = BlockingApplication.Start(ConnectionString, Folder, InstanceConnections.ThroughDatabase);

@@ -55,6 +55,18 @@ public sealed class GrainApiTests(GrainApiTests.Application application) : IClas
     }
 
     [Fact]
+    public async Task A_copy_of_a_request_with_another_TTL_is_not_a_retry()
+    {
+        ILockGrain order = Get<ILockGrain>();
+        LockRequest request = new(Long);
+        LockGrant grant = (await order.TryAcquireAsync(request))!;
+
+        Assert.Null(await order.TryAcquireAsync(request with { Ttl = 5 * Long }));
+
+        Assert.True(await order.RenewAsync(grant));
+    }
+
+    [Fact]
     public async Task A_lock_that_was_released_by_force_is_neither_renewed_nor_returned_to_a_retry()
     {
         ILockGrain order = Get<ILockGrain>();
@@ -266,7 +278,7 @@ public sealed class GrainApiTests(GrainApiTests.Application application) : IClas
                 .UseCoordinatorMembership()
                 .UseCoordinator("shop", options => options with { DurabilityMarkerFolder = null, Peers = 1, BalanceDelay = TimeSpan.FromHours(1) })
                 .AddOutgoingGrainCallFilter(RequireTenantAsync));
-            builder.ConfigureClient(client => client.UseCoordinator());
+            builder.ConfigureClient(client => client.UseCoordinator().AddOutgoingGrainCallFilter<GrainCallFaults>());
             Cluster = builder.Build();
             await Cluster.DeployAsync();
             using CancellationTokenSource timeout = new(Long);

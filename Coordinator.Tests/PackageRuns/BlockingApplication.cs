@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.DistributedLock;
+using Coordinator.Grains.Orleans;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
 using Coordinator.Tests.Client;
@@ -27,15 +28,19 @@ internal static class BlockingApplication
     private static volatile bool _isBillingBlocked = true;
     private static int _billing;
 
-    public static UserProcess Start(string connectionString, string folder, InstanceConnections connections) =>
-        UserProcess.Start(Name, $"{connectionString}\n{folder}\n{connections}");
+    /// <param name="connections">The connection mode, or null for an application's own silo.</param>
+    public static UserProcess Start(string connectionString, string folder, InstanceConnections? connections) =>
+        UserProcess.Start(Name, $"{connectionString}\n{folder}\n{connections?.ToString() ?? "silo"}");
 
-    public static void Run(string connectionString, string folder, InstanceConnections connections)
+    public static void Run(string connectionString, string folder, InstanceConnections? connections)
     {
         Assert.True(ThreadPool.SetMinThreads(PoolThreads, PoolThreads) && ThreadPool.SetMaxThreads(PoolThreads, PoolThreads));
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString)]);
-        builder.AddCoordinator("shop", options => (options.DataFolder, options.Connections) = (folder, connections));
+        if (connections is { } mode)
+            builder.AddCoordinator("shop", options => (options.DataFolder, options.Connections) = (folder, mode));
+        else
+            Integrations.InSiloTests.UseSilo(builder, folder);
         builder.Services.Configure<CoordinatorClientOptions>(options => (options.RequestTimeout, options.SessionTtl) = (WaitTimeout, WaitTimeout));
         builder.Services.Configure<BackgroundWorkOptions>(options => options.MaxConcurrentRuns = Tenants);
         builder.Services.AddScheduledJob<Billing>("billing", job =>
@@ -55,7 +60,7 @@ internal static class BlockingApplication
             {
                 "callers" => $"acquired {AcquireSynchronously(client)}",
                 "jobs" => $"billed {BillTenants(client)}",
-                _ => $"held {ImportInParallel(client, held)}",
+                _ => $"held {ImportInParallel(client, held, host.Services.GetService<OrleansGroups>())}",
             });
         }
     }
@@ -81,13 +86,15 @@ internal static class BlockingApplication
     }
 
     /// <summary>Prints "starved", and then uses the cluster for each input line until a line is empty.</summary>
-    private static bool ImportInParallel(CoordinatorClient client, LockHandle held)
+    private static bool ImportInParallel(CoordinatorClient client, LockHandle held, OrleansGroups? ownSilo)
     {
         using CountdownEvent blocked = new(PoolThreads);
         using ManualResetEventSlim released = new();
         Task importing = Task.Run(() => Parallel.ForEach(new int[PoolThreads], _ =>
         {
-            blocked.Signal();
+            // Like a lock grain, the last free pool thread leaves a request for the peer.
+            if (blocked.Signal())
+                ownSilo?.Gateways[0].ExecuteAsync(new() { PutConfig = new() { Key = "import" } }, CancellationToken.None);
             released.Wait();
         }));
         blocked.Wait();
@@ -95,11 +102,21 @@ internal static class BlockingApplication
         while (Console.ReadLine() is { Length: > 0 })
         {
             UseCluster(client);
+            if (ownSilo is not null)
+                RenewRepeatedly(client);
             Console.WriteLine("served");
         }
         released.Set();
         importing.Wait();
         return held.IsHeld;
+    }
+
+    /// <summary>Like keep-alives, consecutive renewals wait for a tick of the leader.</summary>
+    private static void RenewRepeatedly(CoordinatorClient client)
+    {
+        using LeaseHandle lease = client.Leases.TryAcquireAsync("shift", "importer", WaitTimeout).Result!;
+        for (int i = 0; i < 5; i++)
+            lease.RenewAsync().Wait();
     }
 
     private static void UseCluster(CoordinatorClient client)

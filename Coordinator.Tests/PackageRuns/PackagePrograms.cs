@@ -55,7 +55,7 @@ internal static class PackagePrograms
                 StarvingInstance.Run(connectionString, folder);
                 return true;
             case (BlockingApplication.Name, [var connectionString, var folder, var connections]):
-                BlockingApplication.Run(connectionString, folder, Enum.Parse<InApplication.InstanceConnections>(connections));
+                BlockingApplication.Run(connectionString, folder, Enum.TryParse(connections, out InApplication.InstanceConnections mode) ? mode : null);
                 return true;
             case ("design-time", [var port]):
                 DesignTimeDetectorTests.RunAsTool(int.Parse(port, CultureInfo.InvariantCulture));

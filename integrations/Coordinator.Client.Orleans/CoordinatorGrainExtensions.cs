@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using Coordinator.Client.Connection;
-using Coordinator.Grains;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 
 namespace Coordinator.Client.Orleans;
@@ -16,7 +16,8 @@ public static class CoordinatorGrainExtensions
     private static readonly ConditionalWeakTable<IGrainFactory, PendingGrainCalls> Calls = [];
 
     /// <summary>
-    /// Gets the shared Coordinator client of a grain factory. The client communicates through grain calls.
+    /// Gets the shared Coordinator client of a grain factory. The client communicates through grain calls, or in memory
+    /// in a silo that was configured with the package Coordinator.Hosting.Orleans.
     /// </summary>
     /// <remarks>
     /// The client is created on first use and is shared by all users of the grain factory, so do not dispose it. If the
@@ -31,7 +32,7 @@ public static class CoordinatorGrainExtensions
         return Clients.GetValue(grains, made => made.CreateCoordinator(SharedClientOptionsResolver.Of(made)));
     }
 
-    /// <summary>Creates a separate Coordinator client that communicates through grain calls.</summary>
+    /// <summary>Creates a separate Coordinator client that communicates like the shared client.</summary>
     /// <param name="grains">The grain factory.</param>
     /// <param name="options">The client options. The endpoints and WebSocket settings are ignored.</param>
     /// <returns>The new client, which the caller must dispose.</returns>
@@ -45,7 +46,8 @@ public static class CoordinatorGrainExtensions
         // The endpoint appears only in messages, where the default would suggest a network connection.
         if (options.Endpoints.Count == 0)
             own.Endpoints[0] = "http://orleans-cluster";
-        own.OpenSocket = (_, _, _) => OpenSocketAsync(grains);
+        ILocalSiloChannelFactory? local = SharedClientOptionsResolver.ServicesOf(grains)?.GetService<ILocalSiloChannelFactory>();
+        own.OpenSocket = (_, _, cancellationToken) => local?.TryOpenAsync(cancellationToken) ?? OpenSocketAsync(grains);
         return new CoordinatorClient(own);
     }
 

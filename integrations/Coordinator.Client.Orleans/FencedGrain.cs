@@ -34,9 +34,9 @@ public abstract class FencedGrain : Grain
     /// <summary>Gets the name of the grain's lock. The default is <c>grain/</c> followed by the grain ID.</summary>
     /// <remarks>
     /// The name is read before any state is loaded. In a cluster with several Raft groups, changing the name can cause
-    /// <see cref="FencingToken"/> to decrease.
+    /// <see cref="FencingToken"/> to decrease. If the grain ID is not valid in a name, the default ends with its hash.
     /// </remarks>
-    protected virtual string FenceName => $"grain/{this.GetGrainId()}";
+    protected virtual string FenceName => GrainLockName.Of(this.GetGrainId());
 
     /// <summary>
     /// Gets the maximum time that an activation waits for the grain's lock. The default is 20 seconds.

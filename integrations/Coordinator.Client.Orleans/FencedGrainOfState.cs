@@ -27,7 +27,7 @@ public abstract class FencedGrain<T> : Grain<FencedState<T>>
     protected CancellationToken FenceLost => _fence.Lost;
 
     /// <inheritdoc cref="FencedGrain.FenceName"/>
-    protected virtual string FenceName => $"grain/{this.GetGrainId()}";
+    protected virtual string FenceName => GrainLockName.Of(this.GetGrainId());
 
     /// <inheritdoc cref="FencedGrain.FenceTimeout"/>
     protected virtual TimeSpan FenceTimeout => FencePatience;
@@ -48,6 +48,16 @@ public abstract class FencedGrain<T> : Grain<FencedState<T>>
     /// Another activation has written the state since this activation read it.
     /// </exception>
     protected Task WriteAsync(T value) => _fence.WriteAsync(State, value, WriteStateAsync);
+
+    /// <summary>Stores the current value in the same way as <see cref="WriteAsync"/>.</summary>
+    /// <returns>A task that completes when the value has been stored.</returns>
+    /// <inheritdoc cref="WriteAsync" path="/exception"/>
+    protected override Task WriteStateAsync() => _fence.WriteAsync(State, State.Value!, base.WriteStateAsync);
+
+    /// <summary>Deletes the stored state, with the checks of <see cref="WriteAsync"/>.</summary>
+    /// <returns>A task that completes when the state has been deleted.</returns>
+    /// <inheritdoc cref="WriteAsync" path="/exception"/>
+    protected override Task ClearStateAsync() => _fence.WriteAsync(State, State.Value!, base.ClearStateAsync);
 
     /// <inheritdoc cref="FencedGrain.ThrowIfLost"/>
     protected void ThrowIfLost() => _fence.ThrowIfLost();

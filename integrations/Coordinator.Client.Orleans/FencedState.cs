@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Orleans;
 
 namespace Coordinator.Client.Orleans;
@@ -48,5 +49,18 @@ public sealed class FencedState<T> : IFencedState
         set => _isAmbiguous = value;
     }
 
+    /// <summary>Returns the value, after creating it if the state is new or was cleared.</summary>
+    /// <remarks>
+    /// Like <see cref="Grain{TGrainState}"/>, this method calls the public parameterless constructor, and leaves all
+    /// fields at their defaults if there is none. A new string or array is empty.
+    /// </remarks>
+    /// <returns>The value, which <see cref="Value"/> also returns from now on.</returns>
+    public T GetOrCreateValue() => Value ??= (T)Create(typeof(T))!;
+
     void IFencedState.Assign(object? value) => Value = value is null ? default : (T)value;
+
+    private static object? Create(Type type) => type == typeof(string) ? ""
+        : type.IsArray ? Array.CreateInstanceFromArrayType(type, new int[type.GetArrayRank()])
+        : type.IsValueType || type.GetConstructor(Type.EmptyTypes) is not null ? Activator.CreateInstance(type)
+        : RuntimeHelpers.GetUninitializedObject(type);
 }

@@ -1,4 +1,5 @@
 using System.Reflection;
+using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans;
@@ -52,9 +53,12 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
     public async Task OnStart(CancellationToken cancellationToken = default)
     {
         IGrainContext context = _grain.GrainContext;
-        string name = _name();
+        string name = _name(), label = context.Address.ToString();
+        // The address contains the grain's key, which can be any text.
+        if (ResourceName.LabelProblem(label) is not null)
+            label = $"{context.Address.SiloAddress} {context.ActivationId}";
         _lock = await _grains().GetCoordinator().Locks.AcquireAsync(
-            name, new AcquireOptions { Wait = _timeout(), Label = context.Address.ToString() }, cancellationToken)
+            name, new AcquireOptions { Wait = _timeout(), Label = label }, cancellationToken)
             .ConfigureAwait(true);
         _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} was lost."), null);
     }

@@ -1,7 +1,6 @@
 using System.Net.WebSockets;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts.Orleans;
-using Coordinator.Grains;
 using Orleans;
 using Orleans.Runtime;
 

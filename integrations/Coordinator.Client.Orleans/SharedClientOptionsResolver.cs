@@ -23,10 +23,12 @@ internal static class SharedClientOptionsResolver
         });
     }
 
+    public static IServiceProvider? ServicesOf(IGrainFactory grains) =>
+        Providers.TryGetValue(grains, out IServiceProvider? known) ? known : (grains as IClusterClient)?.ServiceProvider;
+
     public static CoordinatorClientOptions Of(IGrainFactory grains)
     {
-        IServiceProvider? services = Providers.TryGetValue(grains, out IServiceProvider? known) ? known : (grains as IClusterClient)?.ServiceProvider;
-        CoordinatorClientOptions? options = services?.GetService<IOptionsMonitor<CoordinatorClientOptions>>()?.CurrentValue;
+        CoordinatorClientOptions? options = ServicesOf(grains)?.GetService<IOptionsMonitor<CoordinatorClientOptions>>()?.CurrentValue;
         // Options that name a server or a test cluster belong to the application's client for that other cluster.
         return options is { Platform: null } and ({ IsOverGrains: true } or { Endpoints.Count: 0 }) ? options : new();
     }

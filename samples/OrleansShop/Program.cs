@@ -37,4 +37,5 @@ else
         .UseCoordinator());
     builder.Services.AddHostedService<Cashier>();
 }
+builder.Services.AddHostedService<Shoppers>();
 await builder.Build().RunAsync();

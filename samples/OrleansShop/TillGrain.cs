@@ -26,9 +26,9 @@ internal sealed class TillGrain(IConfiguration settings) : FencedGrain<Till>, IT
     {
         ILockGrain drawer = GrainFactory.GetGrain<ILockGrain>("shop/drawer");
         LockGrant? grant = State.Value?.Drawer;
-        if (grant is null || !await drawer.RenewAsync(grant))
+        if (grant is null || !await drawer.RenewAsync(grant, CancellationToken.None))
         {
-            grant = await drawer.TryAcquireAsync(new LockRequest(Ttl: TimeSpan.FromMinutes(5)) { Nonce = sale })
+            grant = await drawer.TryAcquireAsync(ttl: TimeSpan.FromMinutes(5))
                 ?? throw new InvalidOperationException("Another process has locked the drawer.");
         }
         Till till = new(grant, sale, (State.Value?.Total ?? 0) + (State.Value?.LastSale == sale ? 0 : price));

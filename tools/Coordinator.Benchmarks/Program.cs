@@ -39,6 +39,7 @@ return args switch
     ["partitions", .. string[] rest] => await PartitionsBenchmark.RunAsync(rest),
     [PartitionsBenchmarkApp.Command, .. string[] rest] => await PartitionsBenchmarkApp.RunAsync(rest),
     ["instances", .. string[] rest] => await InApplicationBenchmark.RunAsync(rest),
+    ["grains", .. string[] rest] => await GrainApiBenchmark.RunAsync(rest),
     ["soak", .. string[] rest] => await SoakBenchmark.RunAsync(rest),
     [SoakBenchmarkApp.Command, .. string[] rest] => await SoakBenchmarkApp.RunAsync(rest),
     ["micro"] => MicrobenchmarkCommand.Run(),
@@ -93,6 +94,7 @@ static int Usage()
                                                    rolling deployment, for coordinator and wolverine, with 64 and 10000 partitions
           instances [--seconds N]                  lock latency on an application's second instance, with direct connections and
                                                    through the database
+          grains [--seconds N]                     rate of the lock grain and of the client in an application's silo, with 1 and 100 workers
           soak DEPLOYMENT [--minutes N]            memory, threads, handles, table sizes, WAL rate and latency during N minutes (default 60)
                                                    of mixed load, for in-application or servers, and the database cost of idling and locks
           micro                                    time and allocations of single core operations in memory, measured with

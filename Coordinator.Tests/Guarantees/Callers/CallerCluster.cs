@@ -4,6 +4,7 @@ using Coordinator.Grains.Orleans;
 using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Postgres;
 using Coordinator.Tests.Silo;
+using Orleans.Hosting;
 
 namespace Coordinator.Tests.Guarantees.Callers;
 
@@ -19,6 +20,7 @@ public sealed class CallerCluster : IAsyncLifetime
             ["client"] = (cluster, ttl) => Task.FromResult<ILockCaller>(new ClientCaller(cluster.Listener, ttl)),
             ["HTTP"] = (cluster, ttl) => Task.FromResult<ILockCaller>(new HttpCaller(cluster.Listener, ttl)),
             ["DistributedLock"] = (cluster, ttl) => Task.FromResult<ILockCaller>(new DistributedLockCaller(cluster.Listener, ttl)),
+            ["grain"] = (cluster, ttl) => Task.FromResult<ILockCaller>(new GrainCaller(cluster.Silo.Grains, ttl)),
         };
 
     internal PostgresServer Database { get; } = new();
@@ -33,7 +35,9 @@ public sealed class CallerCluster : IAsyncLifetime
     public async Task InitializeAsync()
     {
         await Database.InitializeAsync();
-        Silo = await TestSilo.StartAsync(new OrleansGroupOptions { ConnectionString = Database.ConnectionString(await Database.CreateDatabaseAsync()) });
+        Silo = await TestSilo.StartAsync(
+            new OrleansGroupOptions { ConnectionString = Database.ConnectionString(await Database.CreateDatabaseAsync()) },
+            silo => silo.AddOutgoingGrainCallFilter<GrainCallFaults>());
         await UntilAsync(() => Silo.Groups.IsReady);
         _web = await HttpTestSilo.StartAsync(Silo.Groups.Gateways);
         TimeSpan timeout = TimeSpan.FromMinutes(2);

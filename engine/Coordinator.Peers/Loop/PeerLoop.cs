@@ -105,7 +105,7 @@ public sealed class PeerLoop : IAsyncDisposable
         if (IsAlone)
             database.ConnectForEpochReads(Key);
         // Subscribe last, because a tick can start the first turn immediately.
-        _ticks.Follow(_replica, IsAlone, hasTicked: false);
+        _ticks.Follow(_replica, IsSelfContained, hasTicked: false);
         database.Outage.Changed += PostTick;
     }
 
@@ -150,9 +150,14 @@ public sealed class PeerLoop : IAsyncDisposable
 
     private bool IsAlone => _status.Membership.Peers.Count == 1;
 
+    /// <summary>Returns whether all peers run in this application, which can block its thread pool.</summary>
+    internal Func<bool>? AreAllPeersLocal { get; init; }
+
+    private bool IsSelfContained => IsAlone || AreAllPeersLocal?.Invoke() == true;
+
     // Each turn sends messages to the other peers, so it pays to let the pool's queued work add its requests first. A
     // dedicated thread would start at the first request, which doubles the messages under load.
-    private bool BatchesOnPool => !IsAlone && Thread.CurrentThread.IsThreadPoolThread;
+    private bool BatchesOnPool => !IsSelfContained && Thread.CurrentThread.IsThreadPoolThread;
 
     /// <summary>
     /// Queues a Raft message. Returns <see langword="false"/> and drops the message if the inbox is full.
@@ -248,7 +253,7 @@ public sealed class PeerLoop : IAsyncDisposable
             Feed(input);
         }
         Execute(_replica.EndTurn());
-        _ticks.Follow(_replica, IsAlone, hasTicked);
+        _ticks.Follow(_replica, IsSelfContained, hasTicked);
     }
 
     private void Feed(PeerLoopInput input)

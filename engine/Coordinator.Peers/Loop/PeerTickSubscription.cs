@@ -20,7 +20,7 @@ internal sealed class PeerTickSubscription(ReplicaOptions options, Action tick, 
     /// <summary>
     /// Adjusts the ticks after a turn. That is enough, because any input that gives the replica work also runs a turn.
     /// </summary>
-    /// <param name="isAlone">Whether the peer is the only member of its group.</param>
+    /// <param name="isAlone">Whether the peer needs no messages from another process.</param>
     /// <param name="hasTicked">
     /// Whether the turn included a tick. Only such a turn slows the ticks down. A busy peer would otherwise replace its
     /// timer between every two requests, and the timer would never fire.

@@ -49,7 +49,11 @@ public static class CoordinatorSiloBuilderExtensions
         SharedClientOptionsResolver.AddTo(builder.Services);
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretPrefixLifecycle>();
         if (bypassesFilters)
+        {
             TransportCallFilterBypass.BypassFilters(builder.Services);
+            builder.Services.AddSingleton<ILocalSiloChannelFactory, LocalSiloChannelFactory>();
+        }
+        StoppingSiloCallRouter.AddTo(builder.Services);
         return AddGrains(builder, tables: null, membership: null);
     }
 

@@ -18,4 +18,11 @@ public sealed class CoordinatorGrainException : Exception
 
     /// <inheritdoc cref="Client.CoordinatorException.Code"/>
     public ErrorCode Code => (ErrorCode)_code;
+
+    /// <summary>Whether the caller's own silo has ended the call, so that a retry would delay its shutdown.</summary>
+    [field: NonSerialized]
+    internal bool IsFinal { get; init; }
+
+    /// <summary>Returns whether a retry can succeed. The grains retry the same errors as the client.</summary>
+    internal static bool IsTransient(ErrorCode code) => Client.Machine.ErrorCodeClassifier.IsTransient(code);
 }

@@ -1,10 +1,14 @@
 using System.Text;
+using Coordinator.Client.Orleans;
 using Orleans;
 
 namespace Coordinator.GrainApi;
 
 /// <summary>One configuration key. The grain key is the name of the configuration key.</summary>
-/// <remarks>A request that is rejected or fails throws <see cref="CoordinatorGrainException"/>.</remarks>
+/// <remarks>
+/// Prefer the methods of <see cref="ConfigurationGrainExtensions"/>, which handle retries and cancellation.
+/// A request that is rejected or fails throws <see cref="CoordinatorGrainException"/>.
+/// </remarks>
 [Alias("Coordinator.GrainApi.Configuration")]
 public interface IConfigurationGrain : IGrainWithStringKey
 {
@@ -69,9 +73,13 @@ public sealed record PutRequest(
     [property: Id(2)] string ContentType = "application/octet-stream")
 {
     /// <summary>Gets the value that identifies retries of this request for one minute.</summary>
-    /// <value>A value from <see cref="Guid.CreateVersion7()"/>. The default is a new one.</value>
+    /// <value>A value from <see cref="Guid.CreateVersion7()"/>. The default is a new one with a random time.</value>
     [Id(3)]
-    public Guid Nonce { get; init; } = Guid.CreateVersion7();
+    public Guid Nonce { get; init; } = WriteNonceSource.Shared.Next();
+
+    /// <summary>Whether the call prevents a later execution. An earlier version executes the request instead.</summary>
+    [Id(4)]
+    internal bool IsWithdrawal { get; init; }
 
     /// <summary>Creates a request to write text in UTF-8.</summary>
     /// <param name="text">The text.</param>
@@ -88,7 +96,11 @@ public sealed record PutRequest(
 public sealed record DeleteRequest([property: Id(0)] long? ExpectedRevision = null)
 {
     /// <summary>Gets the value that identifies retries of this request for one minute.</summary>
-    /// <value>A value from <see cref="Guid.CreateVersion7()"/>. The default is a new one.</value>
+    /// <value>A value from <see cref="Guid.CreateVersion7()"/>. The default is a new one with a random time.</value>
     [Id(1)]
-    public Guid Nonce { get; init; } = Guid.CreateVersion7();
+    public Guid Nonce { get; init; } = WriteNonceSource.Shared.Next();
+
+    /// <summary>Whether the call prevents a later execution. An earlier version executes the request instead.</summary>
+    [Id(2)]
+    internal bool IsWithdrawal { get; init; }
 }

@@ -3,7 +3,10 @@ using Orleans;
 namespace Coordinator.GrainApi;
 
 /// <summary>A lease, which has no queue of waiters. The grain key is the name of the lease.</summary>
-/// <remarks>A request that is rejected or fails throws <see cref="CoordinatorGrainException"/>.</remarks>
+/// <remarks>
+/// Prefer the methods of <see cref="LeaseGrainExtensions"/>, which handle retries and cancellation.
+/// A request that is rejected or fails throws <see cref="CoordinatorGrainException"/>.
+/// </remarks>
 [Alias("Coordinator.GrainApi.Lease")]
 public interface ILeaseGrain : IGrainWithStringKey
 {

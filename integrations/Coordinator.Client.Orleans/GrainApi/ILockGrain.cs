@@ -3,7 +3,10 @@ using Orleans;
 namespace Coordinator.GrainApi;
 
 /// <summary>An exclusive lock with a queue of waiters. The grain key is the name of the lock.</summary>
-/// <remarks>A request that is rejected or fails throws <see cref="CoordinatorGrainException"/>.</remarks>
+/// <remarks>
+/// Prefer the methods of <see cref="LockGrainExtensions"/>, which handle retries and cancellation.
+/// A request that is rejected or fails throws <see cref="CoordinatorGrainException"/>.
+/// </remarks>
 [Alias("Coordinator.GrainApi.Lock")]
 public interface ILockGrain : IGrainWithStringKey
 {
@@ -49,6 +52,16 @@ public sealed record LockRequest([property: Id(0)] TimeSpan Ttl, [property: Id(1
     /// <value>The default is a new random value.</value>
     [Id(3)]
     public Guid Nonce { get; init; } = Guid.NewGuid();
+
+    // A silo of an earlier version ignores the following fields, and handles the call as a retry.
+
+    /// <summary>The rest of the wait if the caller polls, and therefore accepts a pending response.</summary>
+    [Id(4)]
+    internal TimeSpan? RemainingWait { get; init; }
+
+    /// <summary>Whether the call ends the request's wait and releases its grant.</summary>
+    [Id(5)]
+    internal bool IsWithdrawal { get; init; }
 }
 
 /// <summary>A granted lock. You can store it, and renew or release it from any silo or client.</summary>
@@ -62,4 +75,8 @@ public sealed record LockGrant(
     [property: Id(0)] string Name,
     [property: Id(1)] long FencingToken,
     [property: Id(2)] TimeSpan Ttl,
-    [property: Id(3)] long SessionId);
+    [property: Id(3)] long SessionId)
+{
+    /// <summary>The response to a poll whose request is undecided. Applications never receive it.</summary>
+    internal static readonly LockGrant Pending = new("", 0, TimeSpan.Zero, 0);
+}

@@ -1,4 +1,4 @@
-namespace Coordinator.Grains;
+namespace Coordinator.Client.Orleans;
 
 /// <summary>
 /// Counts the grain calls that must complete before a silo announces that it is stopping. After the last silo makes

@@ -1,0 +1,25 @@
+using Coordinator.Client.Connection;
+using Coordinator.Client.Orleans;
+using Coordinator.Grains;
+using Coordinator.Server.Instances;
+using Coordinator.Silo.Http;
+using Microsoft.Extensions.Options;
+
+namespace Coordinator.Server.Orleans;
+
+/// <inheritdoc cref="ILocalSiloChannelFactory"/>
+internal sealed class LocalSiloChannelFactory(IServiceProvider services, ClusterIdentity cluster, SiloStoppingSignal ending, ILoggerFactory logs)
+    : ILocalSiloChannelFactory
+{
+    public Task<IMessageChannel>? TryOpenAsync(CancellationToken cancellationToken) =>
+        ending.Token.IsCancellationRequested ? null : OpenAsync(cancellationToken);
+
+    private async Task<IMessageChannel> OpenAsync(CancellationToken cancellationToken)
+    {
+        Guid clusterId = await cluster.Known.WaitAsync(cancellationToken);
+        // Resolve the groups only now, because a client can be created before the silo.
+        return InProcessConnection.Open(
+            services.GetRequiredService<IReadOnlyList<GroupGateway>>(), services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value, clusterId,
+            logs.CreateLogger("Coordinator.Silo.Orleans"), ending.Token);
+    }
+}

@@ -1,0 +1,76 @@
+using Coordinator.GrainApi;
+using Coordinator.Grains;
+using Orleans;
+using Orleans.CodeGeneration;
+using Orleans.Runtime;
+using Orleans.Serialization.Invocation;
+using ErrorCode = Coordinator.Contracts.ErrorCode;
+
+namespace Coordinator.Server.Orleans;
+
+/// <summary>
+/// Handles the calls that a stopping silo makes to the lock, lease and configuration grains. Waits end, because the
+/// silo waits for their callers. The last silo executes releases itself, because Orleans can no longer place a grain.
+/// </summary>
+/// <remarks>This class is not a call filter, because any filter slows down all calls of the application.</remarks>
+internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, IServiceProvider services, CancellationToken stopping) : IGrainReferenceRuntime
+{
+    private IGrainGateway Gateway => services.GetRequiredService<IGrainGateway>();
+
+    private bool IsLastSilo => services.GetRequiredService<ISiloStatusOracle>() is var silos && silos.GetActiveSilos().All(silos.SiloAddress.Equals);
+
+    public static void AddTo(IServiceCollection services)
+    {
+        ServiceDescriptor inner = services.Last(service => service.ServiceType == typeof(IGrainReferenceRuntime));
+        services.AddSingleton<IGrainReferenceRuntime>(provider => new StoppingSiloCallRouter(
+            (IGrainReferenceRuntime)(inner.ImplementationFactory?.Invoke(provider) ?? ActivatorUtilities.CreateInstance(provider, inner.ImplementationType!)),
+            provider, provider.GetRequiredService<SiloStoppingSignal>().Token));
+    }
+
+    public ValueTask<T?> InvokeMethodAsync<T>(GrainReference reference, IInvokable request, InvokeMethodOptions options) =>
+        TryHandle(reference, request) is { } handling ? WithoutResultAsync<T>(handling) : orleans.InvokeMethodAsync<T>(reference, request, options);
+
+    public ValueTask InvokeMethodAsync(GrainReference reference, IInvokable request, InvokeMethodOptions options) =>
+        TryHandle(reference, request) is { } handling ? new(handling) : orleans.InvokeMethodAsync(reference, request, options);
+
+    public void InvokeMethod(GrainReference reference, IInvokable request, InvokeMethodOptions options) => orleans.InvokeMethod(reference, request, options);
+
+    public object Cast(IAddressable grain, Type interfaceType) => orleans.Cast(grain, interfaceType);
+
+    private static async ValueTask<T?> WithoutResultAsync<T>(Task handling)
+    {
+        await handling.ConfigureAwait(false);
+        return default;
+    }
+
+    private static Task Reject() =>
+        Task.FromException(new CoordinatorGrainException(ErrorCode.Stopping, "Stopping. The caller's silo is stopping.") { IsFinal = true });
+
+    private static async Task RunLocallyAsync(Func<Task> cleanup)
+    {
+        try
+        {
+            await Task.Run(cleanup).ConfigureAwait(false);
+        }
+        catch (CoordinatorGrainException e)
+        {
+            throw new CoordinatorGrainException(e.Code, e.Message) { IsFinal = true };
+        }
+    }
+
+    /// <returns>The call, or null if Orleans delivers it.</returns>
+    private Task? TryHandle(GrainReference grain, IInvokable call) =>
+        stopping.IsCancellationRequested && grain is ILockGrain or ILeaseGrain or IConfigurationGrain ? TryHandle(grain.GetPrimaryKeyString(), call) : null;
+
+    private Task? TryHandle(string name, IInvokable call) => (call.GetMethodName(), call.GetArgumentCount() > 0 ? call.GetArgument(0) : null) switch
+    {
+        (nameof(IConfigurationGrain.WaitForChangeAsync), _) => Reject(),
+        // The first poll passes, so that a deactivating grain can still acquire a free lock.
+        (_, LockRequest poll) when poll.RemainingWait < poll.Wait => Reject(),
+        _ when !IsLastSilo => null,
+        (nameof(ILockGrain.ReleaseAsync), LockGrant grant) => RunLocallyAsync(() => new ApiGrainRequestSender(Gateway, name).ReleaseAsync(grant)),
+        (nameof(ILeaseGrain.ReleaseAsync), LeaseGrant grant) => RunLocallyAsync(() => new ApiGrainRequestSender(Gateway, name).ReleaseAsync(grant)),
+        (_, LockRequest { IsWithdrawal: true } request) => RunLocallyAsync(() => new LockAcquisition(Gateway, name, request).RunAsync(default)),
+        _ => Reject(),
+    };
+}
