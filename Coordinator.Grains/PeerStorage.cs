@@ -71,8 +71,6 @@ internal sealed class PeerStorage(
         try
         {
             Guid? storageId = await databases.StorageIdAsync(key, database, cancellationToken);
-            // The database might have been unreachable when the silo started.
-            await StorageTrust.CaptureAsync(marker, database, log, cancellationToken);
             ActivatedPeer activated = await PeerActivator.ActivateAsync(
                 key, storageId ?? Guid.Empty, database, marker, Owner, TimeSpan.MaxValue, time, log, cancellationToken);
             IReadOnlyList<PeerAddition> additions = await database.ReadAdditionsAsync(key.Group, cancellationToken);

@@ -123,6 +123,12 @@ internal sealed class QueryOperation(Query query) : ClientOperation
     /// </summary>
     public bool IsQuorumCheck { get; init; }
 
+    /// <summary>Whether the application receives the result.</summary>
+    public bool IsForCaller => !IsProbe && !IsQuorumCheck && Measures is null;
+
+    /// <summary>The highest log index that the client had seen when it created the request.</summary>
+    public long MinIndex { get; set; }
+
     public override bool ExpectsPromptResponse => !IsQuorumCheck;
 
     public override bool BypassesRequestLimit => IsProbe;

@@ -46,7 +46,7 @@ internal sealed partial class ClientStateMachine
     {
         _effects.Log(new ClientDiagnosticEvent.ClusterChanged(_options.NameOf(_link.Endpoint), _cluster.Id, former));
         foreach (QueryOperation query in _open.All.OfType<QueryOperation>())
-            query.Query.SeenIndex = 0;
+            query.Query.SeenIndex = query.MinIndex = 0;
         _streams.EndForeign();
         if (_options.LocalServer is { IsResettable: true } && !IsStopping)
             OnDatabaseReset();

@@ -239,15 +239,17 @@ internal sealed partial class ClientStateMachine
             _open.RetryLater(query);
             return;
         }
-        _callers.Complete(query, IsRolledBack(query.Query, response)
+        if (query.IsForCaller)
+            _cluster.OnChecked(query.Query.SeenIndex);
+        _callers.Complete(query, IsRolledBack(query, response)
             ? new CallResult.Rejected(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
             : new CallResult.Read(response, _cluster.Id));
         _open.Close(query);
         _holdings.OnResponse(query, response);
     }
 
-    private static bool IsRolledBack(Query asked, QueryAnswer response) =>
-        response.Error == ErrorCode.RolledBack || (response.Position?.Index ?? 0) < asked.SeenIndex;
+    private static bool IsRolledBack(QueryOperation asked, QueryAnswer response) =>
+        response.Error == ErrorCode.RolledBack || (response.Position?.Index ?? 0) < asked.MinIndex;
 
     private void OnClusterResponse(long correlationId, ClusterAnswer response)
     {

@@ -341,7 +341,10 @@ internal sealed class PendingOperations(
 
     private void CreateFrame(QueryOperation query)
     {
-        query.Query.SeenIndex = cluster.SeenIndex;
+        // A linearizable read returns the latest state anyway, so it can carry the earlier index (safety rule 23).
+        bool checksJump = cluster.IndexBeforeJump != 0 && query is { IsForCaller: true, Query.Serializable: false };
+        query.MinIndex = cluster.SeenIndex;
+        query.Query.SeenIndex = checksJump ? cluster.IndexBeforeJump : cluster.SeenIndex;
         query.Frame = NewFrame(query);
         query.Frame.Query = query.Query;
     }

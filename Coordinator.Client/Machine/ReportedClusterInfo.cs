@@ -9,6 +9,9 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed class ReportedClusterInfo(int groups)
 {
+    /// <summary>A restarted single peer skips one index per microsecond, and no restart takes less than this.</summary>
+    private const long MinJump = 100_000;
+
     /// <summary>The cluster ID, or an empty string if no server has reported it.</summary>
     public string Id { get; private set; } = "";
 
@@ -24,7 +27,26 @@ internal sealed class ReportedClusterInfo(int groups)
     /// </summary>
     public long SeenIndex { get; private set; }
 
-    public void Observe(Position? position) => SeenIndex = Math.Max(SeenIndex, position?.Index ?? 0);
+    /// <summary>
+    /// The last index seen before the group's index jumped, or 0 after a caller's read has checked it. If the group has
+    /// skipped this index, the jump conceals a rollback.
+    /// </summary>
+    public long IndexBeforeJump { get; private set; }
+
+    public void Observe(Position? position)
+    {
+        long index = position?.Index ?? 0;
+        if (index - SeenIndex >= MinJump)
+            IndexBeforeJump = SeenIndex;
+        SeenIndex = Math.Max(SeenIndex, index);
+    }
+
+    /// <summary>Records that a caller has received the result of a read with the given seen index.</summary>
+    public void OnChecked(long seenIndex)
+    {
+        if (seenIndex == IndexBeforeJump)
+            IndexBeforeJump = 0;
+    }
 
     /// <summary>Checks whether a server's group count is valid and matches this client's cluster.</summary>
     /// <returns>A description of the mismatch, or <see langword="null"/> if there is none.</returns>
@@ -48,7 +70,7 @@ internal sealed class ReportedClusterInfo(int groups)
             return null;
         // Reset the highest log index seen. Otherwise, a new cluster with lower log indexes would appear rolled back
         // for the rest of this client's lifetime.
-        SeenIndex = 0;
+        (SeenIndex, IndexBeforeJump) = (0, 0);
         return former;
     }
 

@@ -89,22 +89,6 @@ internal static partial class OrleansLog
     [LoggerMessage(3116, LogLevel.Error, "Supervising the silos and peers failed")]
     public static partial void LookoutWaits(ILogger log, Exception problem);
 
-    [LoggerMessage(3117, LogLevel.Warning,
-        "Peer {Peer} and all copies of its durability marker are on one PostgreSQL server, or on clones with the same system identifier. "
-        + "Every activation of the peer must wait for all other voters. Use separate servers, each created with its own initdb")]
-    public static partial void WitnessOnSameServer(ILogger log, string peer);
-
-    [LoggerMessage(3118, LogLevel.Warning, "A table of durability markers is unavailable: {Why}")]
-    public static partial void WitnessWaits(ILogger log, string why);
-
-    [LoggerMessage(3150, LogLevel.Warning, "Peer {Peer} cannot use one copy of its durability marker and relies on the other copies: {Why}")]
-    public static partial void MarkerCopySkipped(ILogger log, string peer, string why);
-
-    [LoggerMessage(3154, LogLevel.Warning,
-        "This server detects a restored dump only with its data directory, because it cannot use the schema coordinator_orleans ({Why}). "
-        + "Create that schema with the server's role as its owner")]
-    public static partial void OriginNotStored(ILogger log, string why);
-
     [LoggerMessage(3120, LogLevel.Error, "Database {Place} was rejected and will not be used: {Why}")]
     public static partial void PlaceRefused(ILogger log, string place, string why);
 

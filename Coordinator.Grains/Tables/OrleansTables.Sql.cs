@@ -1,3 +1,5 @@
+using Coordinator.Peers.Storage;
+
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
@@ -79,25 +81,7 @@ public static partial class OrleansTables
             PRIMARY KEY (recipient, sent_at, conversation, number)
         ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
 
-        """ + MarkerTable;
-
-    private const string MarkerTable =
-        """
-        CREATE TABLE IF NOT EXISTS peer_witness (
-            group_id          integer NOT NULL,
-            peer_id           bigint NOT NULL,
-            storage_id        uuid NOT NULL,
-            epoch             bigint NOT NULL,
-            write_seq         bigint NOT NULL,
-            system_id         bigint NOT NULL,
-            timeline          bigint NOT NULL,
-            lsn               bigint NOT NULL,
-            checksum          integer NOT NULL,
-            verdict           text NOT NULL DEFAULT '',
-            verdict_checksum  integer NOT NULL,
-            PRIMARY KEY (group_id, peer_id, storage_id)
-        ) WITH (fillfactor = 50);
-        """;
+        """ + DurabilityMarkerSchema.MarkerTable;
 
     private const string MemberColumns =
         """

@@ -18,9 +18,8 @@ public static partial class OrleansTables
     /// <summary>The ADO.NET invariant name that the providers use for PostgreSQL.</summary>
     public const string Invariant = "Npgsql";
 
-    internal const string Schema = "coordinator_orleans";
+    internal const string Schema = DurabilityMarkerSchema.Schema;
     private const string PoolSizeKey = "Maximum Pool Size";
-    private const long AdvisoryLock = 0x436f_6f72_644f_726c;
 
     private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(1);
 
@@ -64,7 +63,7 @@ public static partial class OrleansTables
     {
         await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);
-        await EnterSchemaAsync(connection, cancellationToken);
+        await DurabilityMarkerSchema.EnterSchemaAsync(connection, cancellationToken);
         // Run no needless DDL, because a blue/green deployment treats any DDL as a break in its logical replication.
         await using (var count = new NpgsqlCommand($"SELECT count(*) FROM pg_tables WHERE schemaname = '{Schema}'", connection))
         {
@@ -84,34 +83,6 @@ public static partial class OrleansTables
             await command.ExecuteNonQueryAsync(cancellationToken);
         }
         await transaction.CommitAsync(cancellationToken);
-    }
-
-    /// <summary>
-    /// Installs only the table of durability markers, for a host without Orleans. The other tables would make
-    /// <c>coordctl</c> treat the database as that of an application, and take over its peer.
-    /// </summary>
-    internal static async Task InstallMarkerTableAsync(string connectionString, CancellationToken cancellationToken)
-    {
-        await using ConnectionSource source = new(connectionString, login: null, ConnectionProfile.Tables);
-        await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
-        await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);
-        await EnterSchemaAsync(connection, cancellationToken);
-        await ExecuteAsync(connection, MarkerTable, cancellationToken);
-        await transaction.CommitAsync(cancellationToken);
-    }
-
-    /// <summary>Excludes other installations, and creates and selects the schema for the current transaction.</summary>
-    private static async Task EnterSchemaAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
-    {
-        // If this machine fails during the installation, the timeout releases the advisory lock. Otherwise, PostgreSQL
-        // would keep the lock until it detected the broken connection.
-        await ExecuteAsync(connection, "SET LOCAL idle_in_transaction_session_timeout = '5s'", cancellationToken);
-        await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})", cancellationToken);
-        // Check first, because CREATE SCHEMA IF NOT EXISTS fails for a role without the CREATE privilege even if the
-        // schema exists.
-        await ExecuteAsync(
-            connection, $"DO $$ BEGIN IF to_regnamespace('{Schema}') IS NULL THEN CREATE SCHEMA {Schema}; END IF; END $$", cancellationToken);
-        await ExecuteAsync(connection, $"SET LOCAL search_path = {Schema}", cancellationToken);
     }
 
     private static async Task ExecuteAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)

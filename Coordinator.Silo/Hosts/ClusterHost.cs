@@ -4,11 +4,13 @@ using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Sessions;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Links;
+
 using LinkOptions = Coordinator.Silo.Links.LinkOptions;
 
 namespace Coordinator.Silo.Hosts;

@@ -3,6 +3,7 @@ using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Sessions;
 

@@ -39,9 +39,22 @@ public sealed class DurabilityMarkerTests
         Assert.False(_host.Completed.ContainsKey(caller));
     }
 
-    private void Read(out object caller, long seen, long completedAt, ErrorCode error = ErrorCode.KeyNotFound)
+    [Fact]
+    public void The_first_read_after_an_index_jump_checks_the_index_from_before_the_jump()
     {
-        caller = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
+        _host.AcquireNow();
+        Read(out _, seen: 0, completedAt: 70);
+        Read(out _, seen: 70, completedAt: 5_000_000, isProbe: true);
+
+        Read(out object caller, seen: 70, completedAt: 5_000_000, ErrorCode.RolledBack);
+
+        Assert.Equal(ErrorCode.RolledBack, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
+        Read(out _, seen: 5_000_000, completedAt: 5_000_000);
+    }
+
+    private void Read(out object caller, long seen, long completedAt, ErrorCode error = ErrorCode.KeyNotFound, bool isProbe = false)
+    {
+        caller = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }) { IsProbe = isProbe });
         ClientFrame asked = _host.Take();
         Assert.Equal(seen, asked.Query.SeenIndex);
         _host.Receive(new ServerFrame

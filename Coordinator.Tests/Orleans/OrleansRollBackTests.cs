@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Tests.Peers;

@@ -107,7 +107,7 @@ public sealed class ReplicatedDurabilityMarkerTests(PostgresServer server) : Sto
         Dictionary<string, string> databases = new() { ["a"] = Server.ConnectionString(Database) };
         foreach (string name in (string[])["b", "c"])
             databases[name] = Server.ConnectionString(await Server.CreateDatabaseAsync());
-        OrleansGroupOptions options = new() { ConnectionString = databases["a"], Databases = databases, DurabilityMarkerFolder = folder };
-        return new DurabilityMarkerCopyTables(options, TimeProvider.System, new EventLog(_events));
+        return new DurabilityMarkerCopyTables(
+            new() { ConnectionString = databases["a"] }, [.. databases.Values], folder, OrleansTables.InstallAsync, TimeProvider.System, new EventLog(_events));
     }
 }

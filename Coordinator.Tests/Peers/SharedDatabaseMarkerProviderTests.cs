@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Silo.Hosts;

@@ -210,6 +210,33 @@ public sealed class PostgresServer : IAsyncLifetime
     public Task RestoreAsync(string database, string archive, params string[] options) =>
         PostgresPrograms.RunAsync("pg_restore", ["--exit-on-error", "--dbname", ConnectionInfo(database), .. options, archive]);
 
+    /// <summary>Restarts the server, and copies its files for <see cref="RestoreDiskAsync"/> in between.</summary>
+    public async Task BackUpDiskAsync()
+    {
+        await StopAsync();
+        if (Directory.Exists(DataFolder + ".backup"))
+            Directory.Delete(DataFolder + ".backup", recursive: true);
+        await PostgresPrograms.CopyAsync(DataFolder, DataFolder + ".backup");
+        await StartAsync();
+    }
+
+    /// <summary>Replaces the server's files with the last backup.</summary>
+    public async Task RestoreDiskAsync(bool startsNewTimeline)
+    {
+        await StopAsync();
+        Directory.Delete(DataFolder, recursive: true);
+        Directory.Move(DataFolder + ".backup", DataFolder);
+        await (startsNewTimeline ? StartNewTimelineAsync() : StartAsync());
+    }
+
+    /// <summary>Restarts the server as a standby and promotes it, which looks like a lossless switchover.</summary>
+    public async Task StartNewTimelineAsync()
+    {
+        await StopAsync();
+        await File.WriteAllTextAsync(Path.Combine(DataFolder, "standby.signal"), "");
+        await PromoteAsync();
+    }
+
     /// <summary>Moves all databases to a new cluster of the same version with <c>pg_upgrade</c>.</summary>
     public async Task UpgradeAsync()
     {

@@ -43,6 +43,26 @@ public sealed class StorageRollbackCheckTests
         Assert.Contains((2L, MessageType.PreVoteResp), Sent(peer));
     }
 
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void A_new_timeline_quarantines_only_the_peers_of_an_unverified_majority(bool isUnverified, bool isOtherUnverified)
+    {
+        MachineUnderTest peer = Activated(new StorageEvidence(null) { IsUnverified = isUnverified });
+        Ask(peer, 2, MessageType.StorageQuestion);
+        Assert.Equal(isUnverified, peer.Sent.Single(sent => sent.StorageAnswer is not null).StorageAnswer!.IsUnverified);
+        Respond(peer, 2, 0, 0);
+        Envelope last = RespondFrom(peer, 3, 0, 0);
+
+        peer.Turn(machine => machine.Receive(last with { StorageAnswer = last.StorageAnswer! with { IsUnverified = isOtherUnverified } }));
+
+        if (isUnverified && isOtherUnverified)
+            AssertWentBack(peer, "A majority of the databases");
+        else
+            Assert.Null(Assert.IsType<StorageWitness>(peer.Effects.RecordWitness).Verdict);
+    }
+
     [Fact]
     public void Peers_that_start_together_respond_to_each_other_before_they_participate()
     {

@@ -203,4 +203,7 @@ internal static partial class PeerHostLogMessages
 
     [LoggerMessage(3050, LogLevel.Warning, "This server cannot use the cluster ID in its data directory, and might not detect a wrong database: {Why}")]
     public static partial void ClusterIdFileSkipped(ILogger log, string why);
+
+    [LoggerMessage(3052, LogLevel.Warning, "Group {Group} could not restart its peers after a database failover, and tries again: {Why}")]
+    public static partial void GroupNotRestarted(ILogger log, int group, string why);
 }

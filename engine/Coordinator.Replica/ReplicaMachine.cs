@@ -183,6 +183,8 @@ public sealed class ReplicaMachine
         DrainRaft();
         if (Service == ServiceState.Comparing && _history.Compare() is { } waitsFor)
             _service.Detail = waitsFor;
+        if (Service == ServiceState.Comparing && _history.ComparisonFailure is { } failure)
+            WentBack(failure);
         _history.Record();
         if (Service == ServiceState.Running && !IsQuiesced)
         {

@@ -17,4 +17,7 @@ internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence
 {
     /// <summary>Called after each committed write. Must not block.</summary>
     public Action<PeerWrite>? Committed { get; init; }
+
+    /// <inheritdoc cref="WitnessOptions.IsShared"/>
+    public bool IsShared { get; init; }
 }

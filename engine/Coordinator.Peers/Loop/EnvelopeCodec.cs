@@ -91,6 +91,7 @@ public static class EnvelopeCodec
     private static StorageSeen ToWire(StorageAnswer response)
     {
         StorageSeen seen = new() { Epoch = response.Epoch, WriteSeq = response.WriteSeq, AppliedIndex = response.AppliedIndex };
+        seen.Unverified = response.IsUnverified;
         seen.Voters.AddRange(response.Voters.Select(peer => peer.Value));
         seen.VotersOutgoing.AddRange(response.VotersOutgoing.Select(peer => peer.Value));
         return seen;

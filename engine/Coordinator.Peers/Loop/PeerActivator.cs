@@ -21,136 +21,44 @@ internal static class PeerActivator
         PeerKey key, Guid storageId, PeerDatabase database, WitnessOptions options, string owner, TimeSpan limit,
         TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
-        // Read the durability marker before activating the peer, so that the marker describes only earlier activations.
-        IDurabilityMarker? marker = options.Of(key, storageId);
-        StorageWitness? known = await ReadAsync(key, marker, log, cancellationToken);
-        // A reset that interrupts a bootstrap can delete the new peer's marker, which is not data loss. The first
-        // activation records an origin, so a rollback to any later state is still detected.
-        bool isReset = options is { AcceptsReset: true, IsShared: true } && known is null or { Moment.Origin: 0 };
-        if (options.Renews && !isReset && known is { Moment.Origin: 0, Verdict: null })
-            known = await CheckForRestoreAsync(key, known, marker!, database, time, log, cancellationToken);
-        var evidence = new StorageEvidence(options.Memory?.Advance(key, storageId, known) ?? known)
-        {
-            IsShared = options.IsShared,
-        };
-        bool renews = options.Renews;
+        StorageVerdictExecutor verdicts = new(database, options, time, log);
+        MarkerReading? reading = null;
         long startedAt = time.GetTimestamp();
-        while (true)
-        {
-            ActivationResult result = await database.ActivateAsync(key, owner, cancellationToken);
-            bool isTrusted = isReset || (result is ActivationResult.Activated { Peer: var found } && options.Memory!.Trust.Covers(found, options.Folder));
-            evidence = evidence with { IsTrusted = isTrusted };
-            // A single peer recovers from the copy. The verdict quarantines the peers of a larger group, and any peer
-            // with its own database, whose group might have grown since the copy was made.
-            if (!renews && result is ActivationResult.Activated { Peer: var loaded } && DataLossRecovery.IsUnverifiedCopy(loaded, evidence))
-            {
-                string verdict = options.IsShared ? DataLossRecovery.CopiedWithAdvice : DataLossRecovery.OwnDatabaseCopiedWithAdvice;
-                (renews, evidence) = (options.IsShared, evidence with { File = evidence.File! with { Verdict = verdict } });
-            }
-            else if (!renews && !isTrusted && !options.IsShared && result is ActivationResult.Activated { Peer: var moved }
-                && known is { Moment.Origin: not 0 } && known.Moment.Origin != moved.Moment.Origin && evidence.VerdictOn(moved) is null)
-            {
-                // The marker file shows that the database was only moved. Record that now, because after a restart
-                // during the comparison with the other peers, the file no longer knows the last activation.
-                await marker!.WriteAsync(known with { Moment = known.Moment with { Origin = moved.Moment.Origin } }, cancellationToken);
-            }
-            switch (result)
-            {
-                // Recovery from data loss gave the peer a new storage ID, but the response to that write was lost.
-                // Start again with the new ID.
-                case ActivationResult.Activated { Peer.StorageId: var other } when renews && other != storageId:
-                    return await ActivateAsync(key, other, database, options, owner, limit, time, log, cancellationToken);
-                case ActivationResult.Activated activated
-                    when renews && await RenewAsync(activated.Peer, evidence, database, options, time, log, cancellationToken):
-                    break;
-                case ActivationResult.Activated activated:
-                    // Delete the old durability marker of trusted storage, because it could contradict this activation.
-                    if (isTrusted)
-                    {
-                        await ForgetAsync(key, storageId, options, log, cancellationToken);
-                        // Create a new durability marker object. The old object has cached the deleted values and would
-                        // skip writing them again.
-                        marker = options.Of(key, storageId);
-                    }
-                    options.Memory!.Trust.End(activated.Peer);
-                    return new ActivatedPeer(activated.Peer, evidence, marker)
-                    {
-                        Committed = write => options.Memory?.Remember(key, new StorageMark(storageId, write.Epoch, write.WriteSeq)),
-                    };
-                case ActivationResult.Unavailable unavailable when time.GetElapsedTime(startedAt) < limit:
-                    PeerHostLogMessages.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
-                    await Task.Delay(Retry, SingleThreadTimeProvider.For(time), cancellationToken);
-                    break;
-                case ActivationResult.Corrupt corrupt:
-                    // The peer runs only to report the corrupt row. It does not participate in the group and must be
-                    // replaced.
-                    return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, marker);
-                case ActivationResult.Missing:
-                    throw new GroupStartException($"Peer {key} was not found in its database.");
-                case var rejected:
-                    throw new GroupStartException($"Peer {key} cannot be activated: {rejected}");
-            }
-        }
-    }
-
-    /// <summary>
-    /// Checks whether the database was restored from a dump. This check is used if the durability marker does not
-    /// record which transaction created the peer's row. Activating the peer erases the signs of a restore, so this
-    /// method first records a detected restore in the marker.
-    /// </summary>
-    private static async Task<StorageWitness> CheckForRestoreAsync(
-        PeerKey key, StorageWitness known, IDurabilityMarker marker, PeerDatabase database, TimeProvider time, ILogger log, CancellationToken cancellationToken)
-    {
         while (true)
         {
             try
             {
-                if (!await database.IsUnusedRestoreAsync(key, cancellationToken))
-                    return known;
-                StorageWitness restored = known with { Verdict = DataLossRecovery.Copied };
-                await marker.WriteAsync(restored, cancellationToken);
-                return restored;
+                // Read the marker before activating the peer, so that the marker describes only earlier activations.
+                reading ??= await verdicts.ReadMarkerAsync(key, storageId, cancellationToken);
+                switch (await database.ActivateAsync(key, owner, cancellationToken))
+                {
+                    // A recovery from data loss gave the peer a new storage ID, which has its own marker.
+                    case ActivationResult.Activated { Peer.StorageId: var other } when other != storageId:
+                        (storageId, reading) = (other, null);
+                        continue;
+                    case ActivationResult.Activated { Peer: var loaded }:
+                        if (await verdicts.ExecuteAsync(loaded, reading, cancellationToken) is { } activated)
+                            return activated;
+                        continue;
+                    case ActivationResult.Unavailable unavailable when time.GetElapsedTime(startedAt) < limit:
+                        PeerHostLogMessages.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
+                        break;
+                    case ActivationResult.Corrupt corrupt:
+                        // The peer runs only to report the corrupt row, and must be replaced.
+                        StorageEvidence evidence = new(reading.Known) { IsShared = options.IsShared };
+                        return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, reading.Marker);
+                    case ActivationResult.Missing:
+                        throw new GroupStartException($"Peer {key} was not found in its database.");
+                    case var rejected:
+                        throw new GroupStartException($"Peer {key} cannot be activated: {rejected}");
+                }
             }
-            catch (Exception e) when (e is not CorruptRowException && DatabaseConnectionPool.IsFault(e))
+            catch (Exception e) when (e is not CorruptRowException && DatabaseConnectionPool.IsFault(e) && time.GetElapsedTime(startedAt) < limit)
             {
                 PeerHostLogMessages.ReactivationWaits(log, key.ToString(), e.Message);
             }
             await Task.Delay(Retry, SingleThreadTimeProvider.For(time), cancellationToken);
         }
-    }
-
-    /// <summary>
-    /// Recovers a single-peer group if its database may have lost data, by replacing the peer's storage with a new
-    /// state.
-    /// </summary>
-    /// <returns>
-    /// <see langword="true"/> if the peer must be activated again because the stored state has changed or may have
-    /// changed.
-    /// </returns>
-    private static async Task<bool> RenewAsync(
-        LoadedPeer loaded, StorageEvidence evidence, PeerDatabase database, WitnessOptions options, TimeProvider time, ILogger log,
-        CancellationToken cancellationToken)
-    {
-        if (evidence.IsTrusted || DataLossRecovery.GetDataLossReason(loaded, evidence) is not { } why)
-            return false;
-        try
-        {
-            bool isUpgrade = DataLossRecovery.MayBeUpgrade(loaded, evidence) && await database.WasUpgradedAsync(cancellationToken);
-            if (DataLossRecovery.Create(loaded, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken)) is not var (renewed, holdBack))
-                return false;
-            await PrepareAsync(renewed.Key, renewed.StorageId, database, options, cancellationToken);
-            if (!await database.RenewPeerAsync(loaded, renewed, cancellationToken))
-                throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");
-            PeerHostLogMessages.StorageRenewed(
-                log, isUpgrade ? DataLossRecovery.Upgraded : options.Renews ? why : DataLossRecovery.Copied, holdBack, time.GetUtcNow());
-            await ForgetAsync(loaded.Key, loaded.StorageId, options, log, cancellationToken);
-        }
-        catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
-        {
-            PeerHostLogMessages.ReactivationWaits(log, loaded.Key.ToString(), e.Message);
-            await Task.Delay(Retry, SingleThreadTimeProvider.For(time), cancellationToken);
-        }
-        return true;
     }
 
     /// <summary>
@@ -194,26 +102,6 @@ internal static class PeerActivator
         catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
         {
             PeerHostLogMessages.WitnessKept(log, storageId, problem);
-        }
-    }
-
-    /// <summary>
-    /// Reads the durability marker. An unreadable marker is treated as missing, and the peer then asks all other voters
-    /// whether its database was rolled back.
-    /// </summary>
-    private static async Task<StorageWitness?> ReadAsync(
-        PeerKey key, IDurabilityMarker? marker, ILogger log, CancellationToken cancellationToken)
-    {
-        if (marker is null)
-            return null;
-        try
-        {
-            return await marker.ReadAsync(cancellationToken);
-        }
-        catch (Exception problem) when (problem is CorruptRowException or IOException or UnauthorizedAccessException)
-        {
-            PeerHostLogMessages.WitnessNotRead(log, key.ToString(), problem);
-            return null;
         }
     }
 

@@ -106,7 +106,10 @@ internal static class PeerEnvelopeReader
 
     private static StorageAnswer Read(StorageSeen wire) => new(
         wire.Epoch, wire.WriteSeq, wire.AppliedIndex, [.. wire.Voters.Select(id => new PeerId(id))],
-        [.. wire.VotersOutgoing.Select(id => new PeerId(id))]);
+        [.. wire.VotersOutgoing.Select(id => new PeerId(id))])
+    {
+        IsUnverified = wire.Unverified,
+    };
 
     private static bool IsPeer(long id) => id > 0 && !new PeerId(id).IsLocalThread;
 

@@ -64,6 +64,8 @@ public sealed class PeerLoop : IAsyncDisposable
     private readonly long _startedAt;
     private readonly PeerTickSubscription _ticks;
     private readonly MessageCoalescer _outgoing;
+    private readonly bool _isShared;
+    private volatile bool _needsNewVerdict;
     private int _requests;
     private int _messages;
     private int _tickQueued;
@@ -90,6 +92,7 @@ public sealed class PeerLoop : IAsyncDisposable
         _leadershipChanged = leadershipChanged;
         _startedAt = time.GetTimestamp();
         StorageId = activated.Loaded.StorageId;
+        _isShared = activated.IsShared;
         Database = database;
         DatabaseStart = activated.Loaded.DatabaseStart;
         _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
@@ -137,7 +140,7 @@ public sealed class PeerLoop : IAsyncDisposable
     /// Whether the peer has stopped after a database rollback and must be activated again to recover from the data
     /// loss.
     /// </summary>
-    internal bool IsToBeRenewed => RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 };
+    internal bool IsToBeRenewed => _needsNewVerdict || (RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 });
 
     /// <summary>
     /// A callback that runs at the end of each loop iteration, after the peer's status is published. The callback may
@@ -296,6 +299,10 @@ public sealed class PeerLoop : IAsyncDisposable
                 break;
             case PeerLoopInput.RolledBack rolledBack:
                 _replica.WentBack(rolledBack.Why);
+                break;
+            case PeerLoopInput.LostOnNewTimeline when _isShared:
+                _needsNewVerdict = true;
+                _leadershipChanged();
                 break;
             case PeerLoopInput.Halt halt:
                 _replica.Halt(halt.State, halt.Why);

@@ -49,5 +49,8 @@ internal abstract record PeerLoopInput
 
     internal sealed record RolledBack(string Why) : PeerLoopInput;
 
+    /// <summary>The rollback that stopped a running peer came with a new timeline.</summary>
+    internal sealed record LostOnNewTimeline : PeerLoopInput;
+
     internal sealed record Halt(ServiceState State, string Why) : PeerLoopInput;
 }

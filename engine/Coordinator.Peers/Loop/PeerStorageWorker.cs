@@ -25,6 +25,8 @@ internal sealed class PeerStorageWorker(
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly TimeProvider _time = SingleThreadTimeProvider.For(time);
+    private readonly RunningPeerVerifier _verifier = new(key, database, marker, SingleThreadTimeProvider.For(time), log);
+    private volatile bool _hasEpochReadFailed;
     private Task _write = Task.CompletedTask;
     private Task _epochRead = Task.CompletedTask;
     private Task _epochFailure = Task.CompletedTask;
@@ -33,11 +35,14 @@ internal sealed class PeerStorageWorker(
     private Task _cleaning = Task.CompletedTask;
     private Task _recording = Task.CompletedTask;
     private Task? _lateCopies;
+    private bool _isVerifying;
 
     private SnapshotPersister Snapshots => new(key, database, _time, log);
 
     public void Begin(ReplicaEffects effects)
     {
+        if (_lateCopies is null)
+            database.Identity.Observed += IdentityObserved;
         _lateCopies ??= GuardAsync(ReadLateCopiesAsync());
         if (effects.Persist is { } write)
             BeginWrite(write);
@@ -48,7 +53,7 @@ internal sealed class PeerStorageWorker(
         if (effects.SnapshotInForce is { } inForce)
             _cleaning = StartAfter(_cleaning, DeleteOldSnapshotsAsync, inForce);
         if (effects.RecordWitness is { } record)
-            _recording = StartAfter(Task.CompletedTask, RecordAsync, record);
+            _recording = StartAfter(_recording, RecordAsync, record);
         // A reactivation can determine whether the pending write committed only after that call has returned.
         if (effects.Reactivate is { } request)
             _reactivation = StartAfter(_write, ReactivateAsync, request);
@@ -56,9 +61,11 @@ internal sealed class PeerStorageWorker(
 
     public async ValueTask DisposeAsync()
     {
+        database.Identity.Observed -= IdentityObserved;
         await _stopping.CancelInCallerContextAsync();
         await SingleThreadTaskCombinators.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
         await _epochFailure;
+        await GuardAsync(_verifier.VerifyAsync());
         _stopping.Dispose();
     }
 
@@ -113,7 +120,10 @@ internal sealed class PeerStorageWorker(
         try
         {
             if (outcome == WriteOutcome.Committed)
+            {
                 committed?.Invoke(write);
+                _verifier.Committed(write);
+            }
             WriteLatencyMetrics.WriteEnded(begunAt, write.Entries.Count);
             if (outcome != WriteOutcome.Committed && database.Outage.Description is null)
                 PeerHostLogMessages.WriteInDoubt(log, key.ToString(), write.Epoch, write.WriteSeq, outcome);
@@ -127,11 +137,35 @@ internal sealed class PeerStorageWorker(
 
     private void BeginEpochRead(long epoch) => _epochRead = database.ReadEpochAsync(key, reading =>
     {
+        // A peer that writes nothing does not reactivate after a failover, and would not notice the new timeline.
+        if (_hasEpochReadFailed && reading is not null)
+            RequestVerification();
+        _hasEpochReadFailed = reading is null;
         if (reading is null)
             _epochFailure = StartAfter(Task.CompletedTask, ReportEpochFailureAsync, epoch);
         else
             post(new PeerLoopInput.EpochRead(epoch, Available: true, reading.EpochOf(key)));
     });
+
+    private void IdentityObserved(DatabaseMoment identity)
+    {
+        if (_verifier.IsNew(identity))
+            RequestVerification();
+    }
+
+    // Only the peer's loop starts marker writes, which keeps them in sequence.
+    private void RequestVerification()
+    {
+        if (!Interlocked.Exchange(ref _isVerifying, true))
+            post(new PeerLoopInput.Call(_ => _recording = StartAfter(_recording, VerifyAsync, _stopping.Token)));
+    }
+
+    private async Task VerifyAsync(CancellationToken stopping)
+    {
+        if (!stopping.IsCancellationRequested && await _verifier.VerifyAsync() is { } failure)
+            post(failure);
+        Volatile.Write(ref _isVerifying, false);
+    }
 
     private async Task ReportEpochFailureAsync(long epoch)
     {
@@ -166,6 +200,7 @@ internal sealed class PeerStorageWorker(
     /// </summary>
     private async Task RecordAsync(StorageWitness record)
     {
+        record = _verifier.WithVerifiedIdentity(record);
         ExponentialBackoff backoff = CreateBackoff();
         while (!_stopping.IsCancellationRequested)
         {
@@ -177,7 +212,11 @@ internal sealed class PeerStorageWorker(
                 // the marker was written.
                 if (record.Verdict is null && !record.Mark.Covers(held))
                     post(await ContradictedAsync(record.Mark, held));
+                else if (record.Verdict is null)
+                    _verifier.Recorded(record);
                 post(new PeerLoopInput.DurabilityMarkerRecorded(record.Mark));
+                if (record.Verdict is not null && await _verifier.EndAsync(_stopping.Token))
+                    post(new PeerLoopInput.LostOnNewTimeline());
                 return;
             }
             catch (OperationCanceledException) when (_stopping.IsCancellationRequested)

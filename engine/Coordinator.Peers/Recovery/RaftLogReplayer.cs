@@ -2,6 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Grains.Recovery;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
+using Coordinator.Replica.Storage;
 
 namespace Coordinator.Peers.Recovery;
 
@@ -28,6 +29,15 @@ internal sealed class RaftLogReplayer
     }
 
     public CoordinationState State { get; }
+
+    /// <summary>Returns the state after all of a peer's entries, including uncommitted ones.</summary>
+    /// <exception cref="RecoveryException">The data is invalid or was written by a newer version.</exception>
+    public static CoordinationState ReplayAll(LoadedPeer loaded)
+    {
+        RaftLogReplayer replay = new(new Survivor("the database", Guid.Empty, loaded));
+        replay.ApplyTo(long.MaxValue);
+        return replay.State;
+    }
 
     /// <summary>Applies the entries up to and including <paramref name="lastIndex"/>.</summary>
     /// <exception cref="RecoveryException">The log was written by a newer version.</exception>

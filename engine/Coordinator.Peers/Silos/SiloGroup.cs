@@ -21,6 +21,8 @@ namespace Coordinator.Grains;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
 {
+    private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(5);
+
     private readonly ConcurrentDictionary<PeerId, PeerLoop> _peers = [];
     private readonly CancellationTokenSource _stopping = new();
     private readonly SiloGroups _silo;
@@ -28,6 +30,8 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly PeerCreator _creator;
+    private readonly Lock _restartGate = new();
+    private volatile Task _restart = Task.CompletedTask;
 
     internal SiloGroup(int group, SiloGroups silo, ClusterTransport? transport, TimeProvider time, ILogger log)
     {
@@ -67,7 +71,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     /// Whether this silo has started all peers in its database. After that, a member that is assigned to this silo but
     /// is not running counts as lost.
     /// </summary>
-    internal bool AllRun => _silo.AllRun;
+    internal bool AllRun => _silo.AllRun && _restart.IsCompleted;
 
     /// <summary>
     /// Stops the peers. Pending requests complete with the outcome that is known so far. Call this method only once.
@@ -75,6 +79,10 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelInCallerContextAsync();
+        Task restart;
+        lock (_restartGate)
+            restart = _restart;
+        await restart;
         await Hosted.DisposeAsync();
         await Task.WhenAll(_peers.Values.Select(peer => peer.DisposeAsync().AsTask()));
     }
@@ -96,7 +104,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
             key, storageId, Storage, Options.Witness, Options.SiloId,
             Options.ActivationTimeout, _time, _log, cancellationToken);
         PeerLoop peer = Hosted.CreatePeer(PeerActivator.Seeded(Options.Replica, isShared), replica => new PeerLoop(
-            replica, activated, Storage, Options.SiloId, Deliver, Gateway.SessionEnded, Gateway.LeadershipChanged, _time, _log)
+            replica, activated, Storage, Options.SiloId, Deliver, Gateway.SessionEnded, PeerChanged, _time, _log)
         {
             Addition = addition?.StorageId == activated.Loaded.StorageId ? addition : null,
             TurnEnded = Hosted.PeerStatusChanged,
@@ -113,11 +121,24 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     internal async Task RunStoredAsync(
         IEnumerable<StoredPeer> stored, IEnumerable<PeerAddition> additions, CancellationToken cancellationToken)
     {
+        List<PeerLoop> earlier = [];
         foreach (StoredPeer peer in stored)
         {
             PeerAddition? addition = additions.FirstOrDefault(
                 one => one.Key == peer.Key && one.StorageId == peer.StorageId);
             await RunPeerAsync(peer.Key, peer.StorageId, addition, cancellationToken);
+            if (Find(peer.Key.Peer) is { } started && started.StorageId == peer.StorageId)
+            {
+                earlier.Add(started);
+                continue;
+            }
+            // The group has recovered from data loss, which also replaced the storage of the peers that already run.
+            foreach (PeerLoop replaced in earlier)
+            {
+                await StopPeerAsync(replaced);
+                await RunPeerAsync(replaced.Key, replaced.StorageId, addition: null, cancellationToken);
+            }
+            earlier.Clear();
         }
     }
 
@@ -126,6 +147,52 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     {
         peer.Addition = addition;
         Hosted.Changed();
+    }
+
+    private void PeerChanged()
+    {
+        Gateway.LeadershipChanged();
+        // An application instance restarts its peers itself.
+        if (Options.Witness.Renews || !Peers.Any(peer => peer.IsToBeRenewed))
+            return;
+        lock (_restartGate)
+        {
+            Task previous = _restart;
+            if (!_stopping.IsCancellationRequested)
+                _restart = Task.Run(() => RestartPeersAsync(previous));
+        }
+    }
+
+    /// <summary>Activates the embedded host's peers again after their database lost writes in a failover.</summary>
+    private async Task RestartPeersAsync(Task previous)
+    {
+        await previous;
+        bool isDue = Peers.Any(peer => peer.IsToBeRenewed);
+        while (isDue && !_stopping.IsCancellationRequested)
+        {
+            try
+            {
+                await Task.WhenAll(_peers.Values.Select(StopPeerAsync));
+                IEnumerable<StoredPeer> stored = (await Storage.ReadClusterAsync(_stopping.Token))?.Peers.Where(peer => peer.Key.Group == Group) ?? [];
+                await RunStoredAsync(stored, await Storage.ReadAdditionsAsync(Group, _stopping.Token), _stopping.Token);
+                Hosted.BeginElection();
+                return;
+            }
+            catch (Exception e)
+            {
+                if (!_stopping.IsCancellationRequested)
+                    PeerHostLogMessages.GroupNotRestarted(_log, Group, e.Message);
+                await Task.Delay(RestartDelay, _time, _stopping.Token).WhenEnded();
+            }
+        }
+    }
+
+    private async Task StopPeerAsync(PeerLoop peer)
+    {
+        if (!_peers.TryRemove(KeyValuePair.Create(peer.Peer, peer)))
+            return;
+        AttachPeers();
+        await peer.DisposeAsync();
     }
 
     private void AttachPeers()

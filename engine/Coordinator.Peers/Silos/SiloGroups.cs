@@ -159,7 +159,6 @@ public sealed partial class SiloGroups : IAsyncDisposable
 
     private async Task RunStoredAsync(IReadOnlyList<StoredPeer> stored, CancellationToken cancellationToken)
     {
-        await StorageTrust.CaptureAsync(Options.Witness, Storage, _log, cancellationToken);
         ILookup<int, StoredPeer> peers = stored.ToLookup(peer => peer.Key.Group);
         ILookup<int, PeerAddition> additions =
             (await Storage.ReadAdditionsAsync(cancellationToken)).ToLookup(addition => addition.Key.Group);

@@ -24,6 +24,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
     private readonly DatabaseConnectionPool _connections;
     private readonly PeerDatabaseOptions _options;
     private readonly Action<DatabaseHealth> _changed;
+    private readonly Action _passed;
     private readonly ILogger _log;
     private readonly StandbyMvccSnapshotAgeEstimator _standbys;
     private readonly CancellationTokenSource _stopping = new();
@@ -35,11 +36,12 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
     private bool _hasWarnedOfCancel;
 
     public DatabaseHealthMonitor(
-        DatabaseConnectionPool connections, PeerDatabaseOptions options, Action<DatabaseHealth> changed, ILogger log)
+        DatabaseConnectionPool connections, PeerDatabaseOptions options, Action<DatabaseHealth> changed, Action passed, ILogger log)
     {
         _connections = connections;
         _options = options;
         _changed = changed;
+        _passed = passed;
         _log = log;
         _standbys = new StandbyMvccSnapshotAgeEstimator(connections.Time);
         _health = new DatabaseHealth(connections.Time.GetUtcNow(), true, [], null, false);
@@ -78,6 +80,8 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
                 EndRequest();
                 LogServerWarning();
                 bool isInOrder = _health is { Available: true, Refusals.Count: 0 } && !_connections.Outage.IsBlocked;
+                if (isInOrder)
+                    _passed();
                 timer.Period = !isInOrder && FaultInterval < _options.CheckInterval ? FaultInterval : _options.CheckInterval;
                 if (tick.IsCompleted)
                     tick = TickAsync();

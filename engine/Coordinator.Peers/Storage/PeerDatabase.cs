@@ -31,7 +31,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         _activations = new PeerActivationStore(connections, _schema, log);
         _writer = new BatchingPeerWriter(connections, options, Threads, log);
         _epochs = new PeerEpochReader(connections, Threads, log);
-        _monitor = new DatabaseHealthMonitor(connections, options, health => HealthChanged?.Invoke(health), log);
+        Identity = new DatabaseIdentityMonitor(() => ReadMomentAsync(CancellationToken.None));
+        _monitor = new DatabaseHealthMonitor(connections, options, health => HealthChanged?.Invoke(health), Identity.Refresh, log);
     }
 
     /// <summary>Occurs on the health check loop when the result of a check differs from the previous result.</summary>
@@ -51,6 +52,8 @@ public sealed class PeerDatabase : IAsyncDisposable
 
     /// <inheritdoc cref="DatabaseConnectionPool.IsLocal"/>
     internal bool? IsLocal => _connections.IsLocal;
+
+    internal DatabaseIdentityMonitor Identity { get; }
 
     internal DatabaseOutageTracker Outage => _connections.Outage;
 
@@ -121,12 +124,17 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>Returns the later of this machine's time and the PostgreSQL server's time.</summary>
-    internal Task<DateTimeOffset> ReadLatestTimeAsync(CancellationToken cancellationToken) => _connections.UseAsync(
+    internal async Task<DateTimeOffset> ReadLatestTimeAsync(CancellationToken cancellationToken) => (await ReadClocksAsync(cancellationToken)).Max();
+
+    /// <summary>Returns the earlier of this machine's time and the PostgreSQL server's time.</summary>
+    internal async Task<DateTimeOffset> ReadEarliestTimeAsync(CancellationToken cancellationToken) => (await ReadClocksAsync(cancellationToken)).Min();
+
+    private Task<DateTimeOffset[]> ReadClocksAsync(CancellationToken cancellationToken) => _connections.UseAsync(
         async connection =>
         {
             await using var command = new NpgsqlCommand("SELECT clock_timestamp()", connection);
             DateTimeOffset reported = (DateTime)(await command.ExecuteScalarAsync())!, own = _connections.Time.GetUtcNow();
-            return reported > own ? reported : own;
+            return new[] { reported, own };
         },
         cancellationToken);
 
@@ -258,19 +266,35 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Replaces a peer's stored data with the new state that was created to recover from data loss. After a database
+    /// Replaces a group's stored data with the new state that was created to recover from data loss. After a database
     /// failure the write may have committed, so load the peer again.
     /// </summary>
     /// <inheritdoc cref="DataLossRecoveryStore.ReplaceAsync"/>
-    internal Task<bool> RenewPeerAsync(LoadedPeer before, NewPeer renewed, CancellationToken cancellationToken) => _connections.UseAsync(
-        connection => DataLossRecoveryStore.ReplaceAsync(connection, before, renewed), cancellationToken, renewed.SnapshotData.Length);
+    internal Task<bool> RenewPeersAsync(
+        PeerKey activated, IReadOnlyList<LoadedPeer> before, IReadOnlyList<NewPeer> renewed, CancellationToken cancellationToken) => _connections.UseAsync(
+        connection => DataLossRecoveryStore.ReplaceAsync(connection, activated, before, renewed), cancellationToken,
+        renewed.Sum(peer => (long)peer.SnapshotData.Length));
+
+    /// <summary>Loads a peer without taking it over, provided that its row has the given epoch.</summary>
+    internal async Task<ActivationResult> ReadPeerAsync(PeerKey key, long epoch, CancellationToken cancellationToken)
+    {
+        try
+        {
+            long bytes = await _connections.UseAsync(connection => PeerRowStore.ReadBytesAsync(connection, key), cancellationToken);
+            return await _connections.UseAsync(connection => PeerLoader.LoadAsync(connection, key, epoch), cancellationToken, bytes);
+        }
+        catch (CorruptRowException e)
+        {
+            return new ActivationResult.Corrupt(e.Row);
+        }
+    }
 
     internal Task<DatabaseMoment> ReadMomentAsync(CancellationToken cancellationToken) => _connections.UseAsync(
         async connection =>
             await WalPositionReader.ReadMomentAsync(connection) with { Origin = await DatabaseCopyDetector.ReadAsync(connection) }, cancellationToken);
 
-    internal Task<DatabasePositions> ReadPositionsAsync(CancellationToken cancellationToken) =>
-        _connections.UseAsync(DatabasePositions.ReadAsync, cancellationToken);
+    internal Task<DatabasePositions> ReadPositionsAsync(int? group, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => DatabasePositions.ReadAsync(connection, group), cancellationToken);
 
     /// <inheritdoc cref="DatabaseCopyDetector.WasUpgradedAsync"/>
     internal Task<bool> WasUpgradedAsync(CancellationToken cancellationToken) =>

@@ -34,6 +34,9 @@ public sealed record WitnessOptions
     /// </summary>
     internal bool IsShared { get; init; }
 
+    /// <summary>Whether other peers of a shared database can be running in another process.</summary>
+    internal bool PeersMove { get; init; }
+
     /// <summary>
     /// Whether a single-peer group recovers automatically from possible data loss instead of waiting for an operator.
     /// </summary>

@@ -17,4 +17,8 @@ namespace Coordinator.Replica;
 /// <param name="AppliedIndex">The log index at which the voter lists were current.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StorageAnswer(
-    long Epoch, long WriteSeq, long AppliedIndex, IReadOnlyList<PeerId> Voters, IReadOnlyList<PeerId> VotersOutgoing);
+    long Epoch, long WriteSeq, long AppliedIndex, IReadOnlyList<PeerId> Voters, IReadOnlyList<PeerId> VotersOutgoing)
+{
+    /// <summary>Whether the responding peer's own storage, and therefore this response, might lack writes.</summary>
+    internal bool IsUnverified { get; init; }
+}

@@ -17,12 +17,19 @@ namespace Coordinator.Replica;
 internal sealed class StorageRollbackCheck(PeerId self, LoadedPeer loaded, StorageEvidence evidence, ReplicaOptions options, long nowUs)
 {
     private readonly HashSet<PeerId> _responded = [];
+    private readonly HashSet<PeerId> _unverified = [];
     private readonly SortedDictionary<PeerId, long> _askedUs = [];
     private JointConfig _voters = JointConfig.Empty;
     private long _votersIndex = -1;
 
     /// <summary>The voters that have not responded yet. The list is empty while the voters are unknown.</summary>
     public IReadOnlyList<PeerId> Missing => [.. _voters.Ids().Where(peer => peer != self && !_responded.Contains(peer))];
+
+    /// <inheritdoc cref="StorageEvidence.IsUnverified"/>
+    public bool IsUnverified => evidence.IsUnverified;
+
+    /// <summary>Whether this peer belongs to a majority that might have lost the same committed entries.</summary>
+    public bool IsMajorityUnverified => IsUnverified && KnowsVoters && _voters.VoteResult(peer => peer == self || _unverified.Contains(peer)) == VoteResult.Won;
 
     /// <summary>
     /// Updates the set of voters to query, if the given membership is newer than the current set. The membership comes
@@ -46,6 +53,8 @@ internal sealed class StorageRollbackCheck(PeerId self, LoadedPeer loaded, Stora
     public string? Responded(PeerId from, StorageAnswer response, long promised)
     {
         _responded.Add(from);
+        if (response.IsUnverified)
+            _unverified.Add(from);
         Learn(response.AppliedIndex, response.Voters, response.VotersOutgoing);
         return response.WriteSeq > promised
             ? $"The database was rolled back: it stores write {promised} of this peer, but peer {from} has seen write {response.WriteSeq}."
@@ -70,6 +79,8 @@ internal sealed class StorageRollbackCheck(PeerId self, LoadedPeer loaded, Stora
         // until another peer makes contact and reports the voters.
         if (!KnowsVoters)
             return false;
+        if (IsUnverified)
+            return Missing.Count == 0 && !IsMajorityUnverified;
         if (Missing.Count == 0)
             return true;
         return MarkerConfirmsHistory() && atUs - nowUs >= options.ElectionTimeoutUs

@@ -51,6 +51,11 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
     /// </summary>
     public bool IsLinearization => replica.Service != ServiceState.Stopped && replica.Stored.Damage is null;
 
+    /// <summary>The reason why <see cref="Compare"/> can never complete, or <see langword="null"/>.</summary>
+    public string? ComparisonFailure => _comparison is { IsMajorityUnverified: true }
+        ? $"A majority of the databases was restored or promoted, and nothing shows that they kept all writes. {StorageEvidence.RestoreAdvice}"
+        : null;
+
     public void Begin(StorageEvidence evidence)
     {
         _record.Load(evidence.File?.Mark ?? default);
@@ -194,7 +199,10 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
             ReceiverEpoch = question.Epoch,
             StorageAnswer = new StorageAnswer(
                 Math.Max(seen.Epoch, peers.EpochOf(question.From)), seen.WriteSeq, replica.State.AppliedIndex,
-                members.Voters, members.VotersOutgoing),
+                members.Voters, members.VotersOutgoing)
+            {
+                IsUnverified = IsOutdated || (replica.Service == ServiceState.Comparing && _comparison is { IsUnverified: true }),
+            },
         });
     }
 }

@@ -28,7 +28,9 @@ internal sealed class ReadResponder(
     {
         if (!Accepts(ticket))
             return;
-        if (ticket.Query.Serializable)
+        if (replica.State.Skipped.Contains(ticket.Query.SeenIndex))
+            RejectRolledBack(ticket);
+        else if (ticket.Query.Serializable)
             RespondLocally(ticket);
         else
             Gather(ticket);
@@ -77,7 +79,7 @@ internal sealed class ReadResponder(
         rounds.TakeServable(replica.State.AppliedIndex, _taken);
         foreach (ReadTicket ticket in _taken)
         {
-            if (SeenIndexOf(ticket) > replica.State.AppliedIndex)
+            if (SeenIndexOf(ticket) > replica.State.AppliedIndex || replica.State.Skipped.Contains(SeenIndexOf(ticket)))
                 RejectRolledBack(ticket);
             else if (ticket is WatchTicket watch)
                 watches.ServeAfterRound(watch);
@@ -185,7 +187,7 @@ internal sealed class ReadResponder(
 
     /// <summary>
     /// Rejects a read because the caller has seen a log index that is higher than the index that a quorum just
-    /// confirmed. Such a mismatch means that the group was rolled back and has lost committed entries.
+    /// confirmed, or that the group has skipped. The group was then rolled back and has lost committed entries.
     /// </summary>
     private void RejectRolledBack(ReadTicket ticket)
     {

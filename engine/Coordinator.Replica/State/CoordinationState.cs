@@ -172,7 +172,18 @@ public sealed partial class CoordinationState
 
     internal ConfigStore Config { get; }
 
+    internal SkippedIndexes Skipped { get; } = new();
+
     private ConfigCommands ConfigCommands { get; }
+
+    /// <summary>Moves the applied index forward, and changes nothing else that a client can observe.</summary>
+    /// <param name="holds">The period that covers the TTLs in the log, which the caller discards.</param>
+    internal void SkipTo(long index, GracePeriod holds)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(index, AppliedIndex);
+        Skipped.Add(AppliedIndex, index, holds);
+        AppliedIndex = index;
+    }
 
     /// <summary>
     /// Returns whether a caller is allowed to use a session. Returns <see langword="false"/> only if the session exists

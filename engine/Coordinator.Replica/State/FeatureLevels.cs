@@ -173,6 +173,9 @@ public static class FeatureLevels
     /// </summary>
     internal const int SettingsArchive = 12;
 
+    /// <summary>The level from which a single peer moves its log index up to the clock at a cold start.</summary>
+    internal const int IndexJumps = 13;
+
     /// <summary>The level from which an old transaction in the database does not slow down a peer's writes.</summary>
     internal const int PeerRowGenerations = 12;
 

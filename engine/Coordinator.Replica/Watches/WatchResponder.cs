@@ -39,7 +39,7 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
             End(ticket, rejection.Code, rejection.Message);
         else if (replica.Service != ServiceState.Running)
             Reject(ticket, CodeOfHalted());
-        else if (!NeedsRound(ticket.Watch))
+        else if (!NeedsRound(ticket.Watch) && !replica.State.Skipped.Contains(ticket.Watch.SeenIndex))
             Evaluate(ticket);
         else if (replica.Raft.Leader.IsNone)
             Reject(ticket, ErrorCode.NotLeader);

@@ -41,6 +41,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     private readonly Lock _gate = new();
     private readonly byte[] _registration = Guid.NewGuid().ToByteArray();
     private bool _hasJoined;
+    private long _databaseStart;
 
     /// <summary>The cluster that the database must contain, or null if the instance can create one.</summary>
     private Guid? Expected
@@ -87,7 +88,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
             await database.CreateAsync(cancellationToken);
         if (isResettable && Expected is { } former && former != found?.ClusterId)
             InstanceLogMessages.DatabaseWasReset(log);
-        Expected = found?.ClusterId;
+        (Expected, _databaseStart) = (found?.ClusterId, found?.DatabaseStart ?? 0);
     }
 
     /// <summary>Creates the instances' tables if they are missing, and writes this instance's first row.</summary>
@@ -139,6 +140,8 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
         while (true)
         {
             await PollIntervalAligner.DelayAsync(isResettable ? ResetCheckInterval : CheckInterval, TimeProvider.System, cancellationToken);
+            if (isReady() && marker.Memory is { } memory)
+                memory.ServedDatabaseStart = _databaseStart;
             if (isReady() && !(isResettable && Stopwatch.GetElapsedTime(checkedAt) >= IdleCheckInterval))
                 continue;
             if (await IsLostAsync(cancellationToken))
@@ -196,7 +199,8 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
             return new Contents(
                 await HasAsync("cluster") ? await ReadClusterIdAsync(connection, cancellationToken) : null,
                 await EmptiedSchemaDetector.IsEmptiedAsync(connection, cancellationToken),
-                await HasAsync("restored") && await IsTrueAsync(connection, "SELECT EXISTS (SELECT FROM coordinator.restored)", cancellationToken));
+                await HasAsync("restored") && await IsTrueAsync(connection, "SELECT EXISTS (SELECT FROM coordinator.restored)", cancellationToken),
+                await PostgresSessionConfigurator.ReadServerStartAsync(connection));
         }
         catch (NpgsqlException e) when (InstanceDatabase.IsMissing(e))
         {
@@ -217,5 +221,5 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     }
 
     /// <param name="IsRestored">Whether an operator created the cluster from a snapshot file.</param>
-    private sealed record Contents(Guid? ClusterId, bool IsEmptied, bool IsRestored);
+    private sealed record Contents(Guid? ClusterId, bool IsEmptied, bool IsRestored, long DatabaseStart);
 }

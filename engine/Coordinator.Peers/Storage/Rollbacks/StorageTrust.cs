@@ -21,11 +21,11 @@ internal sealed class StorageTrust
 
     /// <summary>Records the state of a database, if the option is set and the process has not done so yet.</summary>
     public static Task CaptureAsync(WitnessOptions options, PeerDatabase database, ILogger log, CancellationToken cancellationToken) =>
-        CaptureAsync(options, options.IsShared ? SharedDatabase : database.Outage.Name, () => database.ReadPositionsAsync(cancellationToken), log);
+        CaptureAsync(options, options.IsShared ? SharedDatabase : database.Outage.Name, () => database.ReadPositionsAsync(group: null, cancellationToken), log);
 
     /// <summary>Records the state of an application's database, before the instance opens it for a peer.</summary>
     public static Task CaptureSharedAsync(WitnessOptions options, NpgsqlConnection connection, ILogger log) =>
-        CaptureAsync(options, SharedDatabase, () => DatabasePositions.ReadAsync(connection), log);
+        CaptureAsync(options, SharedDatabase, () => DatabasePositions.ReadAsync(connection, group: null), log);
 
     public bool Covers(LoadedPeer loaded, string? folder)
     {

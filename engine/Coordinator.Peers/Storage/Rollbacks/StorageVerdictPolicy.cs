@@ -15,4 +15,25 @@ internal static class StorageVerdictPolicy
         { Known: not null } or { HasOnlyForeignMarkers: true } when evidence.Known != evidence.Found => new(StorageAction.Refuse, StorageChange.OtherCluster),
         _ => new(StorageAction.Continue),
     };
+
+    /// <summary>Decides what a starting peer does with its storage. The first matching row applies.</summary>
+    public static StorageVerdict Decide(PeerEvidence evidence) => evidence switch
+    {
+        { IsTrusted: true } => new(StorageAction.Continue),
+
+        // An application does not rely on a current marker, because a file can lag by a second. An instance that fails
+        // together with its database server would otherwise miss the loss of that second.
+        { IsApplication: true, IsAlone: true, Rollback: not null } => new(StorageAction.Recover, StorageChange.Rollback),
+        { IsApplication: true, IsAlone: true, Change: not StorageChange.None } => new(StorageAction.Recover, evidence.Change),
+
+        // A committed entry can be lost only if a majority has lost it.
+        { IsShared: true, Change: StorageChange.Timeline, IsMajorityUnverified: true } => new(StorageAction.Recover, StorageChange.Timeline),
+        { Rollback: not null } => new(StorageAction.Quarantine, StorageChange.Rollback),
+        { IsUnverified: false } => new(StorageAction.Continue),
+        { Change: StorageChange.Timeline } => new(StorageAction.Compare, StorageChange.Timeline),
+
+        // A peer with its own database never recovers alone, because its group might have grown since the copy.
+        { IsShared: true, IsAlone: true } => new(StorageAction.Recover, StorageChange.Copy),
+        _ => new(StorageAction.Quarantine, StorageChange.Copy),
+    };
 }

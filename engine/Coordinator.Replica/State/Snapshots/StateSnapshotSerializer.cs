@@ -40,6 +40,8 @@ internal static class StateSnapshotSerializer
         AccessSnapshotSection.Write(state, writer, writeList);
         JobSnapshotSection.Write(state, writer);
         PastGrantSnapshotSection.Write(state, writer, writeList);
+        if (state.FeatureLevel >= FeatureLevels.IndexJumps)
+            state.Skipped.Write(writer);
         ConfigArchiveSnapshotSection.WriteLimits(state, writer);
         writer.Int32(state.Config.Records.Count);
     }
@@ -55,6 +57,8 @@ internal static class StateSnapshotSerializer
         AccessSnapshotSection.Read(state, reader);
         JobSnapshotSection.Read(state, reader);
         PastGrantSnapshotSection.Read(state, reader);
+        if (state.FeatureLevel >= FeatureLevels.IndexJumps)
+            state.Skipped.Read(reader, state.AppliedIndex);
         ConfigArchiveSnapshotSection.ReadLimits(state, reader);
         ConfigSnapshotSection.Read(state, reader, pool);
         ConfigWatchBufferSnapshotSection.Read(state, reader);

@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Peers.Threads;
 using Coordinator.Replica;
 

@@ -21,7 +21,7 @@ internal static class FailoverJitWarmUp
     /// <summary>The types that a takeover refers to, but that serve data loss, larger groups or logging.</summary>
     private static readonly FrozenSet<Type> Unused =
         [typeof(DataLossRecovery), typeof(DataLossRecoveryStore), typeof(EnvelopeCodec), typeof(PeerMessageSender), typeof(PeerHostLogMessages),
-            typeof(StorageLogMessages), typeof(OrleansLog)];
+            typeof(StorageLogMessages), typeof(OrleansLog), typeof(DurabilityMarkerLogMessages), typeof(LogIndexJump)];
 
     private static int _isStarted;
 

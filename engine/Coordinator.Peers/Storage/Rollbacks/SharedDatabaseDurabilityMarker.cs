@@ -1,35 +1,44 @@
 using Coordinator.Grains.Storage;
-using Coordinator.Peers;
-using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// A durability marker that consists of an optional file on this machine, and a row in the peer's own database with the
-/// <see cref="DatabaseMoment.Origin"/>, which reveals a restored dump even without the file.
+/// database's identity. The row reveals a restored dump or a new timeline even without the file.
 /// </summary>
 /// <remarks>
-/// Invariant: the origin changes only after the peer has verified its storage or the file has shown a move. The row has
-/// peer ID 0 and stores the origin in its <c>system_id</c> column, so it needs no schema migration.
+/// Invariant: the identity changes only after the peer or its file has verified the storage. The row has peer ID 0. It
+/// stores the origin in <c>system_id</c> and the system identifier in <c>lsn</c>, so it needs no schema migration.
 /// </remarks>
 /// <param name="folder">The directory of the marker file, or <see langword="null"/> if no file is used.</param>
 internal sealed class SharedDatabaseDurabilityMarker(DurabilityMarkerTable table, PeerKey key, Guid storageId, string? folder, ILogger log) : IDurabilityMarker
 {
     private readonly IDurabilityMarker _row = table.Of(key with { Peer = PeerId.None }, storageId);
     private readonly DurabilityMarkerFile? _file = folder is null ? null : new DurabilityMarkerFile(folder, storageId);
-    private long _origin;
+
+    public MarkerFindings Findings { get; private set; }
 
     /// <returns>The contents of the file, with the origin from the row.</returns>
     public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
     {
-        _origin = (await TryReadAsync(_row, cancellationToken))?.Moment.System ?? 0;
+        (long origin, long timeline, long system) = (await TryReadAsync(_row, cancellationToken))?.Moment ?? default;
         StorageWitness? kept = await TryReadAsync(_file, cancellationToken);
-        return kept is null && _origin == 0
+        Findings = new MarkerFindings(kept?.Mark.Epoch ?? 0, new DatabaseMoment(system, timeline, 0) { Origin = origin });
+        return kept is null && origin == 0
             ? null
-            : new StorageWitness(kept?.Mark ?? new StorageMark(storageId, 0, 0), (kept?.Moment ?? default) with { Origin = _origin }, kept?.Verdict);
+            : new StorageWitness(kept?.Mark ?? new StorageMark(storageId, 0, 0), (kept?.Moment ?? default) with { Origin = origin }, kept?.Verdict);
+    }
+
+    public async Task RecordIdentityAsync(StorageMark mark, DatabaseMoment identity, CancellationToken cancellationToken)
+    {
+        if (identity.Origin == 0 || identity.HasIdentityOf(Findings.Identity))
+            return;
+        // The row also stores the epoch, so that a late write from an earlier activation cannot replace the identity.
+        await _row.WriteAsync(new StorageWitness(mark with { WriteSeq = 0 }, new(identity.Origin, identity.Timeline, identity.System)), cancellationToken);
+        Findings = Findings with { Identity = identity };
     }
 
     public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
@@ -37,12 +46,8 @@ internal sealed class SharedDatabaseDurabilityMarker(DurabilityMarkerTable table
 
     public async Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken)
     {
-        if (marker.Verdict is null && marker.Moment.Origin != _origin)
-        {
-            // The row also stores the epoch, so that a late write from an earlier activation cannot replace the origin.
-            await _row.WriteAsync(new StorageWitness(marker.Mark with { WriteSeq = 0 }, new DatabaseMoment(marker.Moment.Origin, 0, 0)), cancellationToken);
-            _origin = marker.Moment.Origin;
-        }
+        if (marker.Verdict is null)
+            await RecordIdentityAsync(marker.Mark, marker.Moment, cancellationToken);
         return _file is null ? marker.Mark : await _file.WriteAsync(marker, cancellationToken);
     }
 

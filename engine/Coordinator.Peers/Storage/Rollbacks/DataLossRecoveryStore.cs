@@ -4,7 +4,7 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Replaces the rows of a peer whose database was rolled back.</summary>
+/// <summary>Replaces the rows of a group whose database was rolled back.</summary>
 /// <remarks>
 /// Invariants: the replacement is one transaction, and succeeds only if the rows are unchanged since the caller loaded
 /// them. The new epoch exceeds every possible earlier epoch, so all reads and writes of earlier activations fail.
@@ -13,37 +13,50 @@ internal static class DataLossRecoveryStore
 {
     private const long FirstSnapshotId = 1;
 
-    /// <summary>Replaces the peer's rows.</summary>
-    /// <param name="before">The peer as the current activation loaded it.</param>
+    /// <summary>Replaces the peers' rows.</summary>
+    /// <param name="activated">The peer that the caller owns. Other servers can be activating the other peers.</param>
+    /// <param name="before">The peers as the caller loaded them.</param>
     /// <param name="renewed">
-    /// The peer's new state. Its snapshot index exceeds all earlier indexes and is also used as the new epoch.
+    /// The new states. Their snapshot index exceeds all earlier indexes and is also used as the new epoch.
     /// </param>
-    /// <returns>
-    /// <see langword="false"/> if another activation has taken over, in which case nothing was changed.
-    /// </returns>
-    public static async Task<bool> ReplaceAsync(NpgsqlConnection connection, LoadedPeer before, NewPeer renewed)
+    /// <returns><see langword="false"/> if a row has changed, in which case nothing was replaced.</returns>
+    public static async Task<bool> ReplaceAsync(
+        NpgsqlConnection connection, PeerKey activated, IReadOnlyList<LoadedPeer> before, IReadOnlyList<NewPeer> renewed)
+    {
+        await using NpgsqlTransaction transaction = await connection.BeginAsync();
+        await TableLockDeadlockGuard.ShareAllAsync(connection);
+        // The order prevents a deadlock between two servers that recover the same group.
+        foreach (NewPeer peer in renewed.OrderBy(peer => peer.Key.Peer))
+        {
+            if (!await ReplacePeerAsync(connection, before.First(loaded => loaded.Key == peer.Key), peer, isOwned: peer.Key == activated))
+                return false;
+        }
+        await transaction.CommitAsync();
+        return true;
+    }
+
+    // The row keeps its write_seq, so that a peer that still runs and lost nothing sees a takeover, not a rollback.
+    private static async Task<bool> ReplacePeerAsync(NpgsqlConnection connection, LoadedPeer before, NewPeer renewed, bool isOwned)
     {
         PeerKey key = renewed.Key;
         long epoch = renewed.SnapshotIndex;
         int chunks = SnapshotPointer.ChunksOf(renewed.SnapshotData.Length);
         SnapshotPointer pointer = new(epoch, FirstSnapshotId, renewed.SnapshotIndex, renewed.SnapshotTerm, chunks, renewed.SnapshotData.Length);
-        await using NpgsqlTransaction transaction = await connection.BeginAsync();
-        await TableLockDeadlockGuard.ShareAllAsync(connection);
         await using (NpgsqlCommand replace = new(
             """
             UPDATE coordinator.peer SET
-                storage_id = $6, identity_checksum = $7, epoch = $8, owner = '', activation = $9, write_seq = 0,
+                storage_id = $6, identity_checksum = $7, epoch = $8, owner = '', activation = $9,
                 term = $10, vote = $11, commit_index = $12, checksum = $13, last_index = $14, log_checksum = $15,
                 snapshot_epoch = $16, snapshot_id = $17, snapshot_index = $18, snapshot_term = $19, snapshot_chunks = $20, snapshot_bytes = $21,
                 snapshot_checksum = $22, sightings = ''
-            WHERE group_id = $1 AND peer_id = $2 AND storage_id = $3 AND epoch = $4 AND write_seq = $5
+            WHERE group_id = $1 AND peer_id = $2 AND storage_id = $3 AND epoch <= $4 AND write_seq = $5
             """,
             connection))
         {
-            replace.Parameters.With(key.Group).With(key.Peer.Value).With(before.StorageId).With(before.Epoch).With(before.WriteSeq)
+            replace.Parameters.With(key.Group).With(key.Peer.Value).With(before.StorageId).With(isOwned ? before.Epoch : epoch).With(before.WriteSeq)
                 .With(renewed.StorageId).With(RowChecksums.Identity(key, renewed.StorageId)).With(epoch).With(Guid.NewGuid())
                 .With(renewed.HardState.Term.Value).With(renewed.HardState.Vote.Value).With(renewed.HardState.Commit)
-                .With(RowChecksums.State(key, 0, renewed.HardState))
+                .With(RowChecksums.State(key, before.WriteSeq, renewed.HardState))
                 .With(renewed.SnapshotIndex).With(RowChecksums.Log(key, renewed.SnapshotIndex))
                 .With(pointer.Epoch).With(pointer.Id).With(pointer.Index).With(pointer.Term.Value)
                 .With(pointer.Chunks).With(pointer.Bytes).With(RowChecksums.Snapshot(key, pointer));
@@ -61,7 +74,6 @@ internal static class DataLossRecoveryStore
             await SnapshotChunkStore.WriteAsync(
                 connection, key, pointer.Epoch, pointer.Id, chunk, SnapshotChunkStore.Slice(renewed.SnapshotData, chunk));
         }
-        await transaction.CommitAsync();
         return true;
     }
 }

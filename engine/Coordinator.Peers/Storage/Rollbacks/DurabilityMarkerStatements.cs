@@ -1,11 +1,9 @@
 using System.Text;
-using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
-using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// The SQL statements that read and write durability markers for the <see cref="DurabilityMarkerTable"/>. A marker has
@@ -20,7 +18,7 @@ namespace Coordinator.Grains;
 /// </remarks>
 internal static class DurabilityMarkerStatements
 {
-    private const string Table = $"{OrleansTables.Schema}.peer_witness";
+    private const string Table = $"{DurabilityMarkerSchema.Schema}.peer_witness";
 
     /// <summary>The upper half of an origin (see <see cref="DatabaseCopyDetector"/>).</summary>
     private const string DatabaseOid = "(SELECT oid::bigint << 32 FROM pg_database WHERE datname = current_database())";
@@ -55,15 +53,15 @@ internal static class DurabilityMarkerStatements
 
     /// <summary>Writes the durability markers atomically.</summary>
     /// <param name="rows">The markers, without duplicates.</param>
-    /// <param name="recordsOrigin">Whether to record the origins that <see cref="IsRestoredAsync"/> checks.</param>
+    /// <param name="server">The server to record for <see cref="ReadChangeAsync"/>, if any.</param>
     /// <returns>The storage positions that the rows now contain.</returns>
     public static async Task<StorageMark[]> WriteAsync(
-        NpgsqlConnection connection, IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows, bool recordsOrigin = false)
+        NpgsqlConnection connection, IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows, DatabaseMoment? server = null)
     {
         await using NpgsqlBatch batch = connection.CreateWrite();
         batch.BatchCommands.Add(Marks(rows));
-        if (recordsOrigin)
-            batch.BatchCommands.Add(Origins(rows));
+        if (server is { } identity)
+            batch.BatchCommands.Add(Origins(rows, identity));
         (PeerKey, StorageWitness)[] judged = [.. rows.Where(row => row.Witness.Verdict is not null)];
         if (judged.Length > 0)
             batch.BatchCommands.Add(Verdicts(judged));
@@ -85,29 +83,41 @@ internal static class DurabilityMarkerStatements
         return await command.ExecuteNonQueryAsync() > 0;
     }
 
-    /// <summary>Returns whether a marker was restored from a dump, or otherwise copied, since its last write.</summary>
-    public static async Task<bool> IsRestoredAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
+    /// <summary>Returns whether a marker was copied, or its server was promoted, since its last write.</summary>
+    public static async Task<StorageChange> ReadChangeAsync(NpgsqlConnection connection, PeerKey key, Guid storageId, DatabaseMoment server)
     {
+        // Earlier versions do not record the timeline, so it is valid only for the epoch with which it was written.
         await using var command = new NpgsqlCommand(
-            $"SELECT {HasOtherOrigin} FROM {Table} w WHERE group_id = $1 AND peer_id = -$2 AND storage_id = $3", connection);
-        command.Add(key.Group).Add(key.Peer.Value).Add(storageId);
-        return await command.ExecuteScalarAsync() is true;
+            $"""
+            SELECT {HasOtherOrigin}, w.epoch = m.epoch AND w.lsn = $4 AND w.timeline NOT IN (0, $5) AND $5 <> 0
+            FROM {Table} w JOIN {Table} m USING (group_id, storage_id)
+            WHERE group_id = $1 AND w.peer_id = -$2 AND m.peer_id = $2 AND storage_id = $3
+            """,
+            connection);
+        command.Add(key.Group).Add(key.Peer.Value).Add(storageId).Add(server.System).Add(server.Timeline);
+        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
+        return !await reader.ReadAsync() ? StorageChange.None
+            : reader.GetBoolean(0) ? StorageChange.Copy
+            : reader.GetBoolean(1) ? StorageChange.Timeline
+            : StorageChange.None;
     }
 
     /// <summary>
     /// Builds the command that keeps a second row for each marker, with the negated peer ID. The row stores its own
-    /// origin, which every logical copy changes. Earlier versions ignore the row.
+    /// origin in <c>system_id</c>, its server's timeline, and its server's system identifier in <c>lsn</c>.
     /// </summary>
-    private static NpgsqlBatchCommand Origins(IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows)
+    private static NpgsqlBatchCommand Origins(IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows, DatabaseMoment server)
     {
         var command = new NpgsqlBatchCommand(
             $"""
             INSERT INTO {Table} AS w (group_id, peer_id, storage_id, epoch, write_seq, system_id, timeline, lsn, checksum, verdict_checksum)
-            SELECT group_id, -peer_id, storage_id, 0, 0, {DatabaseOid} | (txid_current() & 4294967295), 0, 0, 0, 0
-            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) AS v (group_id, peer_id, storage_id)
-            ON CONFLICT (group_id, peer_id, storage_id) DO UPDATE SET system_id = excluded.system_id WHERE {HasOtherOrigin}
+            SELECT group_id, -peer_id, storage_id, m.epoch, 0, {DatabaseOid} | (txid_current() & 4294967295), $4, $5, 0, 0
+            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) AS v (group_id, peer_id, storage_id) JOIN {Table} m USING (group_id, peer_id, storage_id)
+            ON CONFLICT (group_id, peer_id, storage_id) DO UPDATE SET
+                system_id = excluded.system_id, epoch = excluded.epoch, timeline = excluded.timeline, lsn = excluded.lsn
+            WHERE {HasOtherOrigin} OR (w.epoch, w.timeline, w.lsn) <> (excluded.epoch, excluded.timeline, excluded.lsn)
             """);
-        AddKeys(command, rows);
+        AddKeys(command, rows).With(server.Timeline).With(server.System);
         return command;
     }
 

@@ -1,15 +1,12 @@
 using System.Threading.Channels;
 using Coordinator.Contracts;
-using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
-using Coordinator.Peers;
-using Coordinator.Peers.Storage;
 using Coordinator.Peers.Threads;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// The table of durability markers in one database, which all silos share (safety rule 4). This type is thread-safe.
@@ -79,6 +76,9 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     /// </summary>
     public bool IsOptional { get; init; }
 
+    /// <summary>Installs all of the host's tables in an empty database, given its connection string.</summary>
+    public Func<string, CancellationToken, Task>? InstallAsync { get; init; }
+
     /// <summary>Whether a caller has stopped waiting for this table. The next response clears the value.</summary>
     public bool IsLagging { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
@@ -100,7 +100,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             return await RequestAsync(
                 async connection =>
                 {
-                    long server = await SystemOfAsync(connection);
+                    DatabaseMoment server = await ReadServerAsync(connection);
                     StorageWitness? stored = await DurabilityMarkerStatements.ReadAsync(connection, key, storageId);
                     return stored is null ? null : ForServer(server, stored);
                 },
@@ -113,9 +113,9 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         }
     }
 
-    /// <inheritdoc cref="DurabilityMarkerStatements.IsRestoredAsync"/>
-    public Task<bool> IsRestoredAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
-        RequestAsync(connection => DurabilityMarkerStatements.IsRestoredAsync(connection, key, storageId), cancellationToken);
+    /// <inheritdoc cref="DurabilityMarkerStatements.ReadChangeAsync"/>
+    public Task<StorageChange> ReadChangeAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) => RequestAsync(
+        async connection => await DurabilityMarkerStatements.ReadChangeAsync(connection, key, storageId, await ReadServerAsync(connection)), cancellationToken);
 
     /// <summary>Returns whether any peer has voted or has acknowledged a log entry.</summary>
     public Task<bool> HasVotesOrAcksAsync(CancellationToken cancellationToken) =>
@@ -159,8 +159,8 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     /// as this table. Without those values, the marker can still reveal a rollback but cannot prove that no rollback
     /// occurred.
     /// </summary>
-    private StorageWitness ForServer(long server, StorageWitness marker) =>
-        marker.Moment.System == server && !_isOnSameServer ? marker with { Moment = default } : marker;
+    private StorageWitness ForServer(DatabaseMoment server, StorageWitness marker) =>
+        marker.Moment.System == server.System && !_isOnSameServer ? marker with { Moment = default } : marker;
 
     private async Task WriteAllAsync()
     {
@@ -207,7 +207,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         catch (PostgresException e) when (IsForbidden(e))
         {
             _isForbidden = true;
-            OrleansLog.OriginNotStored(_log, e.MessageText);
+            DurabilityMarkerLogMessages.OriginNotStored(_log, e.MessageText);
         }
         return [.. changes.Select(change => change.Marker?.Mark).OfType<StorageMark>()];
     }
@@ -220,20 +220,18 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         }
         catch (PostgresException e) when (IsMissingCopy(e))
         {
-            await (IsOptional
-                ? OrleansTables.InstallMarkerTableAsync(_connectionString, _stopping.Token)
-                : OrleansTables.InstallAsync(_connectionString, _stopping.Token));
+            await (InstallAsync?.Invoke(_connectionString, _stopping.Token) ?? UseAsync(DurabilityMarkerSchema.InstallAsync, _stopping.Token));
             return await UseAsync(connection => ApplyAsync(connection, changes), _stopping.Token);
         }
     }
 
     private async Task<StorageMark[]> ApplyAsync(NpgsqlConnection connection, List<PendingChange> changes)
     {
-        long server = await SystemOfAsync(connection);
+        DatabaseMoment server = await ReadServerAsync(connection);
         foreach (PendingChange change in changes.Where(change => change.DeletesFirst))
             await DurabilityMarkerStatements.DeleteAsync(connection, change.Key, change.StorageId);
         (PeerKey, StorageWitness)[] rows = [.. changes.Where(one => one.Marker is not null).Select(one => (one.Key, ForServer(server, one.Marker!)))];
-        return rows.Length == 0 ? [] : await DurabilityMarkerStatements.WriteAsync(connection, rows, recordsOrigin: !_isOnSameServer);
+        return rows.Length == 0 ? [] : await DurabilityMarkerStatements.WriteAsync(connection, rows, _isOnSameServer ? null : server);
     }
 
     /// <summary>
@@ -245,11 +243,15 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     private bool IsForbidden(PostgresException e) => IsOptional && e.SqlState == PostgresErrorCodes.InsufficientPrivilege;
 
     /// <summary>
-    /// Returns the PostgreSQL server's system identifier. The query is skipped when the value is not needed, because
+    /// Returns the PostgreSQL server's identity. The query is skipped when the value is not needed, because
     /// the extra query would delay a peer that is moving between silos.
     /// </summary>
-    private async Task<long> SystemOfAsync(NpgsqlConnection connection) =>
-        Server = _isOnSameServer ? 0 : (await WalPositionReader.ReadMomentAsync(connection)).System;
+    private async Task<DatabaseMoment> ReadServerAsync(NpgsqlConnection connection)
+    {
+        DatabaseMoment server = _isOnSameServer ? default : await WalPositionReader.ReadMomentAsync(connection);
+        Server = server.System;
+        return server;
+    }
 
     /// <summary>Runs a command that is not queued. Such commands run one at a time.</summary>
     /// <returns>The command's result, or the default value if the table is missing.</returns>
@@ -308,7 +310,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             {
                 bool isOutage = LogsOutages ? _connections.Outage.Report(_log, e) : DatabaseOutageTracker.IsOutage(e);
                 if (!isOutage && Interlocked.Exchange(ref _loggedProblem, e.Message) != e.Message)
-                    OrleansLog.WitnessWaits(_log, $"{_connections.Outage.Name}: {e.Message}");
+                    DurabilityMarkerLogMessages.WitnessWaits(_log, $"{_connections.Outage.Name}: {e.Message}");
             }
             await Task.Delay(backoff.NextDelay(), _time, cancellationToken);
         }

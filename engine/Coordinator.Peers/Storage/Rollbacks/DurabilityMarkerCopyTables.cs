@@ -1,14 +1,12 @@
-using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
-using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// The tables that store copies of the durability markers if each peer has its own database. There is one table in each
-/// peer database, and one in the database of <see cref="OrleansGroupOptions.ConnectionString"/>, which is the only
+/// peer database, and one in the database of <c>ConnectionStrings:Coordinator</c>, which is the only
 /// table that earlier versions use. This type is thread-safe.
 /// </summary>
 /// <remarks>Invariant: an unresponsive database delays the silo once, and not again until it has responded.</remarks>
@@ -22,23 +20,27 @@ internal sealed class DurabilityMarkerCopyTables : IAsyncDisposable
     private readonly ILogger _log;
     private bool _hasWarnedOfSameServer;
 
-    public DurabilityMarkerCopyTables(OrleansGroupOptions options, TimeProvider time, ILogger log)
+    /// <param name="main">The options of the database of <c>ConnectionStrings:Coordinator</c>.</param>
+    /// <param name="peerDatabases">The connection strings of the peer databases.</param>
+    /// <param name="install">The value of <see cref="DurabilityMarkerTable.InstallAsync"/>.</param>
+    public DurabilityMarkerCopyTables(
+        PeerDatabaseOptions main, string[] peerDatabases, string? folder, Func<string, CancellationToken, Task> install, TimeProvider time, ILogger log)
     {
-        (_folder, _time, _log) = (options.DurabilityMarkerFolder, time, log);
+        (_folder, _time, _log) = (folder, time, log);
         HashSet<string> names = [];
         List<DurabilityMarkerTable> tables = [];
-        foreach (string connectionString in options.Databases.Values.Append(options.ConnectionString))
+        foreach (string connectionString in peerDatabases.Append(main.ConnectionString))
         {
-            PeerDatabaseOptions database = new() { ConnectionString = connectionString, AllowFsyncOff = options.AllowFsyncOff, IsCompact = true };
-            bool storesPeers = options.Databases.Values.Contains(connectionString);
+            PeerDatabaseOptions database = new() { ConnectionString = connectionString, AllowFsyncOff = main.AllowFsyncOff, IsCompact = true };
+            bool storesPeers = peerDatabases.Contains(connectionString);
             try
             {
                 if (names.Add(new DatabaseOutageTracker(DataSourceFactory.Validate(database), time).Name))
-                    tables.Add(new DurabilityMarkerTable(database, isOnSameServer: false, time, log) { LogsOutages = !storesPeers });
+                    tables.Add(new DurabilityMarkerTable(database, isOnSameServer: false, time, log) { LogsOutages = !storesPeers, InstallAsync = install });
             }
-            catch (DatabaseRefusedException e) when (connectionString != options.ConnectionString)
+            catch (DatabaseRefusedException e) when (connectionString != main.ConnectionString)
             {
-                OrleansLog.WitnessWaits(log, e.Message);
+                DurabilityMarkerLogMessages.WitnessWaits(log, e.Message);
             }
         }
         Tables = tables;
@@ -84,7 +86,7 @@ internal sealed class DurabilityMarkerCopyTables : IAsyncDisposable
     public void WarnIfAllOn(long server, PeerKey key)
     {
         if (server != 0 && Tables.All(table => table.Server == server) && !Interlocked.Exchange(ref _hasWarnedOfSameServer, true))
-            OrleansLog.WitnessOnSameServer(_log, key.ToString());
+            DurabilityMarkerLogMessages.WitnessOnSameServer(_log, key.ToString());
     }
 
     public async ValueTask DisposeAsync() => await Task.WhenAll(Tables.Select(table => table.DisposeAsync().AsTask()));

@@ -10,8 +10,14 @@ internal sealed class StorageWritePositionCache
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<(PeerKey, Guid), StorageMark> _committed = [];
+    private (long Timeline, long SeenAt) _newTimeline;
 
     public StorageTrust Trust { get; } = new();
+
+    /// <summary>
+    /// The <see cref="LoadedPeer.DatabaseStart"/> with which this application instance first served its cluster, or 0.
+    /// </summary>
+    public long ServedDatabaseStart { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public bool IsEmpty
     {
@@ -43,5 +49,16 @@ internal sealed class StorageWritePositionCache
     {
         lock (_gate)
             _committed.Remove((key, storageId));
+    }
+
+    /// <summary>Returns the time since the first call for a timeline, so that all groups share one wait.</summary>
+    public TimeSpan GetTimeOnTimeline(long timeline, TimeProvider time)
+    {
+        lock (_gate)
+        {
+            if (_newTimeline.Timeline != timeline)
+                _newTimeline = (timeline, time.GetTimestamp());
+            return time.GetElapsedTime(_newTimeline.SeenAt);
+        }
     }
 }

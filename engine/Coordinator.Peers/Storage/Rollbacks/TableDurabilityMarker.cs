@@ -1,7 +1,6 @@
-using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// The durability marker of one peer's storage, kept as a row of the <see cref="DurabilityMarkerTable"/>. If the

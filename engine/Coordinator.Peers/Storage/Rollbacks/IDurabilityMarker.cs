@@ -11,6 +11,12 @@ namespace Coordinator.Peers.Storage;
 /// <remarks>Invariant: when a write completes, the marker is durable and its position has not moved backward.</remarks>
 internal interface IDurabilityMarker
 {
+    /// <summary>The further evidence that <see cref="ReadAsync"/> found.</summary>
+    MarkerFindings Findings => default;
+
+    /// <summary>Updates <see cref="MarkerFindings.Identity"/>, which does not vouch for the storage.</summary>
+    Task RecordIdentityAsync(StorageMark mark, DatabaseMoment identity, CancellationToken cancellationToken) => Task.CompletedTask;
+
     /// <summary>Reads the durability marker, or returns <see langword="null"/> if it does not exist.</summary>
     /// <exception cref="CorruptRowException">
     /// The marker is corrupt, so a record of data loss might be missing.

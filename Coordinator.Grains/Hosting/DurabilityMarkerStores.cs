@@ -30,12 +30,13 @@ internal sealed class DurabilityMarkerStores
         if (locations.IsShared)
             _table = new DurabilityMarkerTable(database, isOnSameServer: true, TimeProvider.System, log);
         else
-            _copies = new DurabilityMarkerCopyTables(options, TimeProvider.System, log);
+            _copies = new(database, [.. options.Databases.Values], options.DurabilityMarkerFolder, OrleansTables.InstallAsync, TimeProvider.System, log);
         Options = new WitnessOptions
         {
             TrustStorage = options.TrustStorage,
             AcceptsReset = options.AcceptsReset,
             IsShared = locations.IsShared,
+            PeersMove = true,
             Renews = options.RenewsStorage,
             Memory = options.StorageWritePositionCache ?? new(),
             Folder = options.DurabilityMarkerFolder,

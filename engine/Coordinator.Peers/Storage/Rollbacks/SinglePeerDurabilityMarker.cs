@@ -1,8 +1,7 @@
-using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Detects a database rollback for a Raft group that has only one peer. This durability marker consists of a row in the
@@ -19,8 +18,10 @@ internal sealed class SinglePeerDurabilityMarker(DurabilityMarkerTable table, Pe
 {
     private readonly IDurabilityMarker _row = table.Of(key, storageId);
     private readonly SharedDatabaseDurabilityMarker _originAndFile = new(table, key, storageId, folder, log);
-    private long _epochInRow = -1;
+    private (long Epoch, DatabaseMoment Moment) _inRow = (-1, default);
     private bool _hasWarned;
+
+    public MarkerFindings Findings { get; private set; }
 
     /// <summary>Reads the durability marker from the row and from the file, and merges the two.</summary>
     /// <returns>The merged marker. Its database identity and WAL position come from the row.</returns>
@@ -28,6 +29,7 @@ internal sealed class SinglePeerDurabilityMarker(DurabilityMarkerTable table, Pe
     {
         StorageWitness? stored = await _row.ReadAsync(cancellationToken);
         StorageWitness? kept = await _originAndFile.ReadAsync(cancellationToken);
+        Findings = _originAndFile.Findings with { Identity = stored is null ? default : stored.Moment with { Origin = kept?.Moment.Origin ?? 0 } };
         if (stored is null || kept is null)
             return stored ?? (kept is null ? null : kept with { Moment = default });
         return new StorageWitness(
@@ -38,17 +40,17 @@ internal sealed class SinglePeerDurabilityMarker(DurabilityMarkerTable table, Pe
         Task.WhenAll(_row.PrepareAsync(moment, cancellationToken), WriteOriginAndFileAsync(new(new StorageMark(storageId, 0, 0), moment), cancellationToken));
 
     /// <summary>
-    /// Updates the durability marker. The database row is written only once per activation. Updating the row after
-    /// every storage write would be useless, because a database rollback would undo the row updates too.
+    /// Updates the durability marker. The database row is written once per activation, and when the database's identity
+    /// changes. Further updates would be useless, because a database rollback would undo them too.
     /// </summary>
     public async Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken)
     {
-        if (marker.Mark.Epoch != _epochInRow || marker.Verdict is not null)
+        if ((marker.Mark.Epoch, marker.Moment) != _inRow || marker.Verdict is not null)
         {
             StorageMark held = await _row.WriteAsync(marker, cancellationToken);
             if (!marker.Mark.Covers(held))
                 return held;
-            _epochInRow = marker.Mark.Epoch;
+            _inRow = (marker.Mark.Epoch, marker.Moment);
         }
         return await WriteOriginAndFileAsync(marker, cancellationToken);
     }
@@ -69,7 +71,7 @@ internal sealed class SinglePeerDurabilityMarker(DurabilityMarkerTable table, Pe
         {
             // Only the file can fail in this way, because the table retries the origin, which is written first.
             if (!Interlocked.Exchange(ref _hasWarned, true))
-                OrleansLog.MarkerCopySkipped(log, key.ToString(), e.Message);
+                DurabilityMarkerLogMessages.MarkerCopySkipped(log, key.ToString(), e.Message);
             return marker.Mark;
         }
     }

@@ -1,10 +1,8 @@
 using Coordinator.Grains.Storage;
-using Coordinator.Peers;
-using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// The durability marker of a peer that has its own database. The marker has a copy in each of the
@@ -27,6 +25,8 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
     private long _vouchingEpoch = -1;
     private bool _hasWarned;
 
+    public MarkerFindings Findings { get; private set; }
+
     public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
     {
         Task<Copy?>[] reads = [.. copies.Tables.Select(table => OrMissingAsync(ReadRowAsync(table)))];
@@ -43,10 +43,12 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
                 rows.Add(row);
         }
         rows.ForEach(row => Merge(row.Marker));
-        // The other voters can verify one restored database, but not if they were restored too. Then only a file that
-        // knows the last activation can rule out a rollback.
-        if (rows.Count > 1 && rows.TrueForAll(row => row.IsRestored) && local?.Mark.Epoch != _read!.Mark.Epoch)
-            Merge(_read with { Verdict = DataLossRecovery.CopiedWithAdvice });
+        // One intact row suffices, because it either proves a rollback or rules one out.
+        StorageChange change = rows.Exists(row => row.Change == StorageChange.None) ? StorageChange.None
+            : rows.Exists(row => row.Change == StorageChange.Timeline) ? StorageChange.Timeline
+            : rows.Count > 1 ? StorageChange.Copy
+            : StorageChange.None;
+        Findings = new MarkerFindings(local?.Mark.Epoch ?? 0, Identity: default, change);
         return _read;
     }
 
@@ -87,9 +89,9 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
     // A read outlives the caller's token, because a late copy is still evidence. Disposing the table ends the read.
     private async Task<Copy?> ReadRowAsync(DurabilityMarkerTable table)
     {
-        bool isRestored = await table.IsRestoredAsync(key, storageId, CancellationToken.None);
+        StorageChange change = await table.ReadChangeAsync(key, storageId, CancellationToken.None);
         StorageWitness? row = await table.ReadAsync(key, storageId, CancellationToken.None);
-        return row is null ? null : new Copy(isRestored ? row with { Moment = default } : row, isRestored);
+        return row is null ? null : new Copy(change == StorageChange.Copy ? row with { Moment = default } : row, change);
     }
 
     private async Task<StorageMark> WriteRowsAsync(StorageWitness marker, CancellationToken cancellationToken)
@@ -118,10 +120,10 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
         catch (Exception e) when (e is CorruptRowException or IOException or UnauthorizedAccessException)
         {
             if (!Interlocked.Exchange(ref _hasWarned, true))
-                OrleansLog.MarkerCopySkipped(log, key.ToString(), e.Message);
+                DurabilityMarkerLogMessages.MarkerCopySkipped(log, key.ToString(), e.Message);
             return default;
         }
     }
 
-    private sealed record Copy(StorageWitness Marker, bool IsRestored);
+    private sealed record Copy(StorageWitness Marker, StorageChange Change);
 }

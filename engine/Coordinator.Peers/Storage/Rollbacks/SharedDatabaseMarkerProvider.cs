@@ -1,6 +1,7 @@
+using Coordinator.Grains;
 using Microsoft.Extensions.Logging;
 
-namespace Coordinator.Grains;
+namespace Coordinator.Peers.Storage;
 
 /// <summary>Gives the peers of the embedded or cluster host a <see cref="SharedDatabaseDurabilityMarker"/>.</summary>
 /// <remarks>Dispose this object after the groups, because it owns their connections.</remarks>

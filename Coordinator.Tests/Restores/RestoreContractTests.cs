@@ -1,0 +1,107 @@
+using System.Globalization;
+using Coordinator.Contracts;
+using Coordinator.Tests.Peers;
+using Coordinator.Tests.Postgres;
+using Xunit.Abstractions;
+
+namespace Coordinator.Tests.Restores;
+
+/// <summary>Tests restores, promotions and copies of real databases in every host.</summary>
+[Trait("Category", "Long")]
+public sealed class RestoreContractTests(PostgresServer server, ITestOutputHelper output) : IClassFixture<PostgresServer>
+{
+    public static TheoryData<RestoreHost> Hosts => [.. Enum.GetValues<RestoreHost>()];
+
+    [Theory]
+    [MemberData(nameof(Hosts))]
+    public Task Without_data_folders_a_repack_is_harmless_and_a_point_in_time_restore_is_detected(RestoreHost host) =>
+        RunAsync(host, [(DatabaseEvent.Repack, false), (DatabaseEvent.PointInTimeRestore, false)]);
+
+    [Fact]
+    public Task Running_embedded_peers_continue_after_a_lossless_failover_and_recover_from_a_lossy_one() => FailOverAsync(RestoreHost.Embedded);
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public Task Peers_on_three_silos_continue_after_a_lossless_failover_and_recover_from_a_lossy_one() => FailOverAsync(RestoreHost.OrleansShared);
+
+    [Theory]
+    [InlineData(1, ErrorCode.Ok)]
+    [InlineData(2, ErrorCode.GrantsHeldBack)]
+    public async Task A_switchover_ends_the_grants_only_if_a_majority_lacks_its_marker(int missing, ErrorCode expected)
+    {
+        await using RestorableCluster cluster = new(server, RestoreHost.Embedded);
+        await cluster.StartAsync();
+        await cluster.StopAsync();
+        await server.StartNewTimelineAsync();
+        foreach (string marker in Directory.GetFiles(cluster.Folder).Where(file => !Path.HasExtension(file)).Take(missing))
+            File.Delete(marker);
+
+        Assert.True(await cluster.StartAsync());
+
+        Assert.Equal(expected, (await cluster.AcquireAsync("lease")).Error);
+    }
+
+    [Fact]
+    public async Task After_an_undetected_restore_tokens_increase_and_a_caller_still_reveals_the_rollback()
+    {
+        await using RestorableCluster cluster = new(server, RestoreHost.ApplicationThroughDatabase);
+        await cluster.StartAsync();
+        long kept = (await cluster.AcquireAsync("kept")).Token;
+        await cluster.StopAsync();
+        await server.BackUpDiskAsync();
+        await cluster.StartAsync();
+        long lost = (await cluster.AcquireAsync("lost")).Token;
+        await cluster.StopAsync();
+        await server.RestoreDiskAsync(startsNewTimeline: false);
+        cluster.LoseFolders();
+
+        await cluster.StartAsync();
+
+        Assert.InRange((await cluster.AcquireAsync("lost")).Token, lost + 1, 1L << 53);
+        Assert.NotEqual(Outcome.Granted, (await cluster.AcquireAsync("kept")).Outcome);
+        Assert.Equal((ErrorCode.Ok, ErrorCode.RolledBack), (await ReadAsync(kept), await ReadAsync(lost)));
+
+        async Task<ErrorCode> ReadAsync(long seen) =>
+            (await SilosInMemory.QueryAsync(cluster.Gateway, new Query { ListConfig = new ListConfig(), SeenIndex = seen })).Error;
+    }
+
+    [Theory]
+    [MemberData(nameof(Hosts))]
+    [Trait("Category", "Extended")]
+    public Task Any_sequence_of_events_breaks_a_guarantee_only_as_documented(RestoreHost host)
+    {
+        int seed = int.Parse(Environment.GetEnvironmentVariable("COORDINATOR_RESTORE_SEED") ?? "1", CultureInfo.InvariantCulture);
+        output.WriteLine($"Replay with COORDINATOR_RESTORE_SEED={seed} dotnet test Coordinator.Tests --filter FullyQualifiedName~Any_sequence_of_events");
+        (DatabaseEvent, bool)[] events = [.. Enum.GetValues<DatabaseEvent>().SelectMany(happening => new[] { (happening, true), (happening, false) })];
+        new Random((seed * 10) + (int)host).Shuffle(events);
+        return RunAsync(host, events);
+    }
+
+    private async Task FailOverAsync(RestoreHost host)
+    {
+        await using RestorableCluster cluster = new(server, host) { OrleansSilos = 3 };
+        RestoreHistory history = new(server, cluster);
+        await history.StartAsync();
+
+        await history.FailOverAsync(losesWrites: false);
+        await history.ApplyAsync(DatabaseEvent.Restart, keepsFolders: false);
+        await history.FailOverAsync(losesWrites: true);
+    }
+
+    private async Task RunAsync(RestoreHost host, (DatabaseEvent, bool)[] events)
+    {
+        Queue<(DatabaseEvent, bool)> left = new(events);
+        while (left.Count > 0)
+        {
+            await using RestorableCluster cluster = new(server, host);
+            RestoreHistory history = new(server, cluster);
+            await history.StartAsync();
+            while (left.TryDequeue(out (DatabaseEvent Event, bool KeepsFolders) next))
+            {
+                output.WriteLine($"{next.Event} {(next.KeepsFolders ? "with" : "without")} data folders");
+                if (!await history.ApplyAsync(next.Event, next.KeepsFolders))
+                    break;
+            }
+        }
+    }
+}

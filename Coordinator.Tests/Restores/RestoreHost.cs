@@ -1,0 +1,12 @@
+namespace Coordinator.Tests.Restores;
+
+public enum RestoreHost
+{
+    ApplicationThroughDatabase,
+    ApplicationDirect,
+    EmbeddedSinglePeer,
+    Embedded,
+    OrleansShared,
+    OrleansSeparate,
+    Cluster,
+}

@@ -1,0 +1,74 @@
+using Coordinator.Grains;
+using Coordinator.Grains.Storage;
+using Coordinator.Raft;
+using Coordinator.Replica.State;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>A durability marker and its contents before an activation.</summary>
+internal sealed record MarkerReading(Guid StorageId, IDurabilityMarker? Marker, StorageWitness? Known);
+
+/// <summary>Collects the <see cref="PeerEvidence"/> from the markers, the process and the database.</summary>
+internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions options, ILogger log)
+{
+    /// <summary>Classifies the difference between a recorded identity and the current one.</summary>
+    public static StorageChange ChangeBetween(DatabaseMoment recorded, DatabaseMoment now) =>
+        recorded.Origin != 0 && recorded.Origin != now.Origin ? StorageChange.Copy
+        : recorded.System != now.System || (recorded.Timeline == 0) != (now.Timeline == 0) ? StorageChange.Server
+        : recorded.Timeline != now.Timeline ? StorageChange.Timeline
+        : StorageChange.None;
+
+    /// <summary>Reads a durability marker. An unreadable marker counts as missing.</summary>
+    public async Task<MarkerReading> ReadMarkerAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken)
+    {
+        IDurabilityMarker? marker = options.Of(key, storageId);
+        try
+        {
+            return new MarkerReading(storageId, marker, marker is null ? null : await marker.ReadAsync(cancellationToken));
+        }
+        catch (Exception problem) when (problem is CorruptRowException or IOException or UnauthorizedAccessException)
+        {
+            PeerHostLogMessages.WitnessNotRead(log, key.ToString(), problem);
+            return new MarkerReading(storageId, marker, null);
+        }
+    }
+
+    /// <summary>Compares a marker with the peer's row.</summary>
+    /// <param name="stored">The position that the peer's last activation left in the row.</param>
+    public PeerEvidence Compare(PeerKey key, MarkerReading reading, StorageMark stored, DatabaseMoment now)
+    {
+        MarkerFindings findings = reading.Marker?.Findings ?? default;
+        StorageWitness? known = options.Memory!.Advance(key, reading.StorageId, reading.Known);
+        long localEpoch = Math.Max(findings.FileEpoch, options.Memory.Advance(key, reading.StorageId, marker: null)?.Mark.Epoch ?? 0);
+        bool hasRows = findings.ChangeOfAllRows != StorageChange.None;
+        return new PeerEvidence
+        {
+            IsShared = options.IsShared,
+            IsApplication = options.Renews,
+            Change = hasRows ? findings.ChangeOfAllRows : ChangeBetween(findings.Identity, now),
+            Rollback = known?.Verdict ?? (known is null || stored.Covers(known.Mark) ? null : StorageWitness.Against(stored, known.Mark)),
+            // Rows also show that later activations never took part in the group.
+            HasCurrentMarker = localEpoch >= (hasRows ? known!.Mark.Epoch : stored.Epoch),
+        };
+    }
+
+    /// <summary>Reads <see cref="PeerEvidence.IsMajorityUnverified"/>.</summary>
+    /// <returns><see langword="null"/> if another server has recovered the group or removed the peer.</returns>
+    public async Task<bool?> IsMajorityUnverifiedAsync(LoadedPeer loaded, PeerEvidence own, GroupMembership members, CancellationToken cancellationToken)
+    {
+        DatabasePositions positions = await database.ReadPositionsAsync(loaded.Key.Group, cancellationToken);
+        if (positions.Peers.GetValueOrDefault(loaded.Key).StorageId != loaded.StorageId)
+            return null;
+        HashSet<PeerId> verified = own.IsUnverified ? [] : [loaded.Key.Peer];
+        foreach ((PeerKey key, StorageMark stored) in positions.Peers.Where(peer => peer.Key != loaded.Key))
+        {
+            if (!Compare(key, await ReadMarkerAsync(key, stored.StorageId, cancellationToken), stored, positions.Moment).IsUnverified)
+                verified.Add(key.Peer);
+        }
+        return IsMajority(members.ConfState.Voters) || IsMajority(members.ConfState.VotersOutgoing);
+
+        bool IsMajority(IReadOnlyList<PeerId> voters) => voters.Count(voter => !verified.Contains(voter)) * 2 > voters.Count;
+    }
+}

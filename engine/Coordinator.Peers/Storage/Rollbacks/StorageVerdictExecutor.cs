@@ -1,0 +1,141 @@
+using Coordinator.Grains;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers.Recovery;
+using Coordinator.Peers.Threads;
+using Coordinator.Replica.State;
+using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>Obtains the <see cref="StorageVerdictPolicy"/>'s verdict on a starting peer, and carries it out.</summary>
+internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptions options, TimeProvider time, ILogger log)
+{
+    private const string Copied = "The database is a logical copy: it was restored from a dump, replicated logically or created from a template.";
+
+    /// <summary>How long peers on other servers have to verify a new timeline before their group recovers.</summary>
+    private static readonly TimeSpan VerificationTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
+
+    private readonly PeerEvidenceReader _reader = new(database, options, log);
+
+    /// <summary>Reads the evidence that an activation would erase.</summary>
+    public async Task<MarkerReading> ReadMarkerAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken)
+    {
+        await StorageTrust.CaptureAsync(options, database, log, cancellationToken);
+        MarkerReading reading = await _reader.ReadMarkerAsync(key, storageId, cancellationToken);
+        // Without a recorded origin, only the transaction ID of the peer's row can reveal a restored dump.
+        if (options is { Renews: true, AcceptsReset: false } && reading.Known is { Moment.Origin: 0, Verdict: null } known
+            && await database.IsUnusedRestoreAsync(key, cancellationToken))
+        {
+            reading = reading with { Known = known with { Verdict = Copied } };
+            await reading.Marker!.WriteAsync(reading.Known, cancellationToken);
+        }
+        return reading;
+    }
+
+    /// <summary>Decides on a loaded peer, and prepares it to run or to report its quarantine.</summary>
+    /// <returns><see langword="null"/> if the storage has changed, so that the peer must be activated again.</returns>
+    public async Task<ActivatedPeer?> ExecuteAsync(LoadedPeer loaded, MarkerReading reading, CancellationToken cancellationToken)
+    {
+        if (await GatherAsync(loaded, reading, cancellationToken) is not { } evidence)
+            return null;
+        (PeerKey key, Guid storageId, StorageWritePositionCache memory) = (loaded.Key, loaded.StorageId, options.Memory!);
+        StorageVerdict verdict = StorageVerdictPolicy.Decide(evidence);
+        StorageEvidence check = new(memory.Advance(key, storageId, reading.Known)) { IsTrusted = evidence.IsTrusted, IsShared = options.IsShared };
+        switch (verdict.Action)
+        {
+            case StorageAction.Recover:
+                bool isUpgrade = options.Renews && DataLossRecovery.MayBeUpgrade(loaded, check) && await database.WasUpgradedAsync(cancellationToken);
+                await RecoverAsync(loaded, isUpgrade, isUpgrade ? "The server was upgraded with pg_upgrade." : Describe(verdict, evidence), cancellationToken);
+                return null;
+            case StorageAction.Quarantine:
+                check = check with { File = check.File! with { Verdict = Describe(verdict, evidence) } };
+                break;
+            case StorageAction.Compare:
+                // In a shared database, enough voters have verified their storage, so their observations are intact.
+                check = check with { IsShared = false, IsUnverified = !options.IsShared };
+                break;
+            case StorageAction.Continue when evidence.IsTrusted:
+                // The old marker could contradict this activation, and its object has cached the deleted values.
+                await PeerActivator.ForgetAsync(key, storageId, options, log, cancellationToken);
+                reading = reading with { Marker = options.Of(key, storageId) };
+                break;
+        }
+        // Every physical restore restarts PostgreSQL. A takeover without such a restart is not delayed by a jump.
+        if (verdict.Action == StorageAction.Continue && options.IsShared && loaded.DatabaseStart != memory.ServedDatabaseStart)
+            loaded = await LogIndexJump.ApplyAsync(loaded, database, cancellationToken);
+        memory.Trust.End(loaded);
+        return new ActivatedPeer(loaded, check, reading.Marker)
+        {
+            IsShared = options.IsShared,
+            Committed = write => memory.Remember(key, new StorageMark(storageId, write.Epoch, write.WriteSeq)),
+        };
+    }
+
+    private static string Describe(StorageVerdict verdict, PeerEvidence evidence) => verdict switch
+    {
+        { Cause: StorageChange.Rollback } => evidence.Rollback!,
+        { Cause: StorageChange.Server } => "The database is on a different PostgreSQL server than before.",
+        { Cause: StorageChange.Timeline } => "A standby was promoted, or a backup was restored.",
+        { Action: StorageAction.Recover } => Copied,
+        _ => $"{Copied} {StorageEvidence.RestoreAdvice}" + (evidence.IsShared ? "" : " If the other peers still have a quorum, replace this peer instead."),
+    };
+
+    private async Task<PeerEvidence?> GatherAsync(LoadedPeer loaded, MarkerReading reading, CancellationToken cancellationToken)
+    {
+        StorageMark stored = new(loaded.StorageId, loaded.Epoch - 1, loaded.WriteSeq);
+        // A reset that interrupts a bootstrap can delete the new peer's marker, which is not data loss. The first
+        // activation records an origin, so a rollback to any later state is still detected.
+        bool isReset = options is { AcceptsReset: true, IsShared: true } && reading.Known is null or { Moment.Origin: 0 };
+        PeerEvidence evidence = _reader.Compare(loaded.Key, reading, stored, loaded.Moment) with
+        {
+            IsTrusted = isReset || options.Memory!.Trust.Covers(loaded, options.Folder),
+        };
+        // The other peers rely on this record. After a restart, the file also no longer knows the last activation.
+        if (evidence is { Change: StorageChange.Timeline or StorageChange.Copy, IsUnverified: false, IsApplication: false })
+            await reading.Marker!.RecordIdentityAsync(stored, loaded.Moment, cancellationToken);
+        // The evidence on the group requires a replay of the log, so read it only if it can change the verdict.
+        if (!IsRecovery(evidence with { IsAlone = true, IsMajorityUnverified = true }))
+            return evidence;
+        GroupMembership members = RaftLogReplayer.ReplayAll(loaded).Membership;
+        evidence = evidence with { IsAlone = members.Peers is [var only] && only.Id == loaded.Key.Peer };
+        if (evidence.IsAlone || evidence.Change != StorageChange.Timeline)
+            return evidence with { IsMajorityUnverified = evidence.IsAlone && evidence.IsUnverified };
+        while (await _reader.IsMajorityUnverifiedAsync(loaded, evidence, members, cancellationToken) is { } isUnverified)
+        {
+            if (!isUnverified || !options.PeersMove || options.Memory!.GetTimeOnTimeline(loaded.Moment.Timeline, time) >= VerificationTimeout)
+                return evidence with { IsMajorityUnverified = isUnverified };
+            await Task.Delay(PollInterval, SingleThreadTimeProvider.For(time), cancellationToken);
+        }
+        return null;
+
+        static bool IsRecovery(PeerEvidence assumed) => StorageVerdictPolicy.Decide(assumed).Action == StorageAction.Recover;
+    }
+
+    /// <summary>Replaces the storage of all intact peers, unless another server changes one of them first.</summary>
+    private async Task RecoverAsync(LoadedPeer loaded, bool isUpgrade, string why, CancellationToken cancellationToken)
+    {
+        List<LoadedPeer> peers = [loaded];
+        foreach ((PeerKey key, StorageMark stored) in (await database.ReadPositionsAsync(loaded.Key.Group, cancellationToken)).Peers)
+        {
+            ActivationResult? result = key == loaded.Key ? null : await database.ReadPeerAsync(key, stored.Epoch, cancellationToken);
+            if (result is ActivationResult.Activated other)
+                peers.Add(other.Peer);
+            else if (result is not (null or ActivationResult.Corrupt))
+                return;
+        }
+        var (renewed, holdBack) = DataLossRecovery.Create(peers, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken));
+        await PeerActivator.PrepareAsync(renewed, database, options, cancellationToken);
+        bool isRecovered = await database.RenewPeersAsync(loaded.Key, peers, renewed, cancellationToken);
+        if (isRecovered)
+            PeerHostLogMessages.StorageRenewed(log, why, holdBack, time.GetUtcNow());
+        foreach (NewPeer peer in renewed)
+        {
+            Guid obsolete = isRecovered ? peers.First(old => old.Key == peer.Key).StorageId : peer.StorageId;
+            await PeerActivator.ForgetAsync(peer.Key, obsolete, options, log, cancellationToken);
+        }
+        if (!isRecovered && peers.Count == 1)
+            throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");
+    }
+}

@@ -1,0 +1,66 @@
+namespace Coordinator.Replica.State;
+
+/// <summary>The most recent ranges of log indexes that a single peer has skipped (safety rule 19).</summary>
+/// <remarks>
+/// Invariant: this history has no entry inside a range. A caller that has seen such an index therefore saw it in a
+/// history that was rolled back (safety rule 23).
+/// </remarks>
+internal sealed class SkippedIndexes
+{
+    private const int MaxRanges = 64;
+
+    /// <summary>For how many entries a discarded log counts, which is about as long as a log is kept.</summary>
+    private const long RememberedEntries = 10_000;
+
+    private readonly List<(long After, long Before, GracePeriod Holds)> _ranges = [];
+
+    public bool Contains(long index)
+    {
+        for (int i = _ranges.Count - 1; i >= 0 && index < _ranges[i].Before; i--)
+        {
+            if (index > _ranges[i].After)
+                return true;
+        }
+        return false;
+    }
+
+    public void Add(long after, long before, GracePeriod holds)
+    {
+        if (_ranges.Count == MaxRanges)
+            _ranges.RemoveAt(0);
+        _ranges.Add((after, before, holds));
+    }
+
+    /// <summary>Returns the period that covers the TTLs in the logs that recent jumps have discarded.</summary>
+    public GracePeriod GetRecentHolds(long appliedIndex)
+    {
+        GracePeriod holds = default;
+        long entries = 0, end = appliedIndex;
+        for (int i = _ranges.Count - 1; i >= 0 && (entries += end - _ranges[i].Before) < RememberedEntries; i--)
+            (holds, end) = (holds.AtLeast(_ranges[i].Holds), _ranges[i].After);
+        return holds;
+    }
+
+    public void Write(SnapshotWriter writer)
+    {
+        writer.Int32(_ranges.Count);
+        foreach ((long after, long before, GracePeriod holds) in _ranges)
+        {
+            writer.Int64(after);
+            writer.Int64(before);
+            writer.Int64(holds.LocksUs);
+            writer.Int64(holds.LeasesUs);
+        }
+    }
+
+    public void Read(SnapshotReader reader, long appliedIndex)
+    {
+        long before = 0;
+        for (int left = reader.Count("the number of skipped ranges", MaxRanges); left > 0; left--)
+        {
+            long after = reader.Int64("the index before a skipped range", before, appliedIndex - 1);
+            before = reader.Int64("the index after a skipped range", after + 1, appliedIndex);
+            Add(after, before, new(reader.Int64("the longest session", 0, long.MaxValue), reader.Int64("the longest lease", 0, long.MaxValue)));
+        }
+    }
+}
