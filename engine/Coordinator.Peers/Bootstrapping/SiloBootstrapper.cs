@@ -37,10 +37,10 @@ internal sealed partial class SiloBootstrapper(
 
     /// <summary>
     /// The reason why this silo must not help bootstrap a new cluster, or <see langword="null"/>. The silo can still
-    /// join an existing cluster.
+    /// join an existing cluster. Only writes count, because an interrupted bootstrap also records a cluster ID.
     /// </summary>
     private string? BootstrapProblem => _known is null && _stored is { Bootstrap: null }
-        ? PreviousStorageDetector.DescribeRefusal(_evidence with { IsRestore = _restore is not null }, options.Witness)
+        ? PreviousStorageDetector.DescribeRefusal(_evidence with { Known = null, IsRestore = _restore is not null }, options.Witness)
         : null;
 
     /// <summary>Claims the database for this silo.</summary>
