@@ -1,4 +1,3 @@
-using System.Globalization;
 using Coordinator.Contracts;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
@@ -70,8 +69,8 @@ public sealed class RestoreContractTests(PostgresServer server, ITestOutputHelpe
     [Trait("Category", "Extended")]
     public Task Any_sequence_of_events_breaks_a_guarantee_only_as_documented(RestoreHost host)
     {
-        int seed = int.Parse(Environment.GetEnvironmentVariable("COORDINATOR_RESTORE_SEED") ?? "1", CultureInfo.InvariantCulture);
-        output.WriteLine($"Replay with COORDINATOR_RESTORE_SEED={seed} dotnet test Coordinator.Tests --filter FullyQualifiedName~Any_sequence_of_events");
+        int seed = TestRunSize.Of("COORDINATOR_SEED_SET", everyday: 1);
+        output.WriteLine($"Replay with COORDINATOR_SEED_SET={seed} dotnet test Coordinator.Tests --filter FullyQualifiedName~Any_sequence_of_events");
         (DatabaseEvent, bool)[] events = [.. Enum.GetValues<DatabaseEvent>().SelectMany(happening => new[] { (happening, true), (happening, false) })];
         new Random((seed * 10) + (int)host).Shuffle(events);
         return RunAsync(host, events);

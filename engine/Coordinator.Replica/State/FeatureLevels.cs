@@ -176,6 +176,9 @@ public static class FeatureLevels
     /// <summary>The level from which a single peer moves its log index up to the clock at a cold start.</summary>
     internal const int IndexJumps = 13;
 
+    /// <summary>The level from which every server keeps the timeline in its peers' own database up to date.</summary>
+    internal const int RecordedTimelines = 13;
+
     /// <summary>The level from which an old transaction in the database does not slow down a peer's writes.</summary>
     internal const int PeerRowGenerations = 12;
 

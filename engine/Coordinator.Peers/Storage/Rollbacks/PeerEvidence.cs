@@ -24,7 +24,7 @@ internal sealed record PeerEvidence
     /// <summary>Whether the group in a shared database has no other peer.</summary>
     public bool IsAlone { get; init; }
 
-    /// <summary>Whether a majority of the voters in a shared database is missing or unverified.</summary>
+    /// <summary>Whether at least half of the voters in a shared database are missing or unverified.</summary>
     public bool IsMajorityUnverified { get; init; }
 
     /// <summary>Whether the database has a new timeline or origin, and nothing shows that it lost no write.</summary>

@@ -67,8 +67,8 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
             if (!Compare(key, await ReadMarkerAsync(key, stored.StorageId, cancellationToken), stored, positions.Moment).IsUnverified)
                 verified.Add(key.Peer);
         }
-        return IsMajority(members.ConfState.Voters) || IsMajority(members.ConfState.VotersOutgoing);
+        return LacksQuorum(members.ConfState.Voters) || LacksQuorum(members.ConfState.VotersOutgoing);
 
-        bool IsMajority(IReadOnlyList<PeerId> voters) => voters.Count(voter => !verified.Contains(voter)) * 2 > voters.Count;
+        bool LacksQuorum(IReadOnlyList<PeerId> voters) => voters.Count > 0 && voters.Count(verified.Contains) * 2 <= voters.Count;
     }
 }

@@ -19,6 +19,9 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
 
     private readonly PeerEvidenceReader _reader = new(database, options, log);
 
+    /// <summary>The trusted peer, which stays trusted if its index jump commits without a confirmation.</summary>
+    private LoadedPeer? _trusted;
+
     /// <summary>Reads the evidence that an activation would erase.</summary>
     public async Task<MarkerReading> ReadMarkerAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken)
     {
@@ -60,6 +63,7 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
                 // The old marker could contradict this activation, and its object has cached the deleted values.
                 await PeerActivator.ForgetAsync(key, storageId, options, log, cancellationToken);
                 reading = reading with { Marker = options.Of(key, storageId) };
+                _trusted = loaded;
                 break;
         }
         // Every physical restore restarts PostgreSQL. A takeover without such a restart is not delayed by a jump.
@@ -90,15 +94,24 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         bool isReset = options is { AcceptsReset: true, IsShared: true } && reading.Known is null or { Moment.Origin: 0 };
         PeerEvidence evidence = _reader.Compare(loaded.Key, reading, stored, loaded.Moment) with
         {
-            IsTrusted = isReset || options.Memory!.Trust.Covers(loaded, options.Folder),
+            IsTrusted = isReset || options.Memory!.Trust.Covers(loaded, options.Folder)
+                || (loaded.Snapshot.Pointer.Epoch == _trusted?.Epoch && loaded.Moment.HasIdentityOf(_trusted.Moment)),
         };
+        Lazy<CoordinationState> state = new(() => RaftLogReplayer.ReplayAll(loaded));
+        // An earlier version can have run through a switchover without updating the row.
+        if (evidence is { Change: StorageChange.Timeline, IsApplication: false, IsTrusted: false } && reading.Marker!.Findings.Identity != default
+            && CoordinationState.PeekFeatureLevel(loaded.Snapshot.Data) < FeatureLevels.RecordedTimelines
+            && state.Value.FeatureLevel < FeatureLevels.RecordedTimelines)
+        {
+            return evidence with { Change = StorageChange.None };
+        }
         // The other peers rely on this record. After a restart, the file also no longer knows the last activation.
         if (evidence is { Change: StorageChange.Timeline or StorageChange.Copy, IsUnverified: false, IsApplication: false })
             await reading.Marker!.RecordIdentityAsync(stored, loaded.Moment, cancellationToken);
         // The evidence on the group requires a replay of the log, so read it only if it can change the verdict.
         if (!IsRecovery(evidence with { IsAlone = true, IsMajorityUnverified = true }))
             return evidence;
-        GroupMembership members = RaftLogReplayer.ReplayAll(loaded).Membership;
+        GroupMembership members = state.Value.Membership;
         evidence = evidence with { IsAlone = members.Peers is [var only] && only.Id == loaded.Key.Peer };
         if (evidence.IsAlone || evidence.Change != StorageChange.Timeline)
             return evidence with { IsMajorityUnverified = evidence.IsAlone && evidence.IsUnverified };
