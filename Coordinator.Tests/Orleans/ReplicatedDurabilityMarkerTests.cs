@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
