@@ -92,5 +92,6 @@ public sealed record ConfigEntry
         ModifiedAt = TimeOf(entry.ModifyUnixMs),
         SessionId = entry.SessionId == 0 ? null : entry.SessionId,
         Position = LogPosition.Of(position),
+        IsSecret = entry.Secret,
     };
 }

@@ -16,4 +16,15 @@ public sealed record ConfigSnapshot(long Revision, IReadOnlyList<ConfigEntry> En
 
     /// <summary>Gets the first revision that the snapshot does not include.</summary>
     public long NextRevision => Revision + 1;
+
+    /// <summary>The keys whose values at this revision the history no longer has.</summary>
+    internal IReadOnlyList<Contracts.LostKeys> Lost { get; init; } = [];
+
+    /// <summary>Returns a test of whether a key that is not among the entries might have had a value.</summary>
+    internal Func<string, bool> CreateLossTest()
+    {
+        HashSet<string> keys = [.. Lost.Select(lost => lost.Name)];
+        string[] prefixes = [.. Lost.Where(lost => lost.IsPrefix).Select(lost => lost.Name)];
+        return key => keys.Contains(key) || prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+    }
 }

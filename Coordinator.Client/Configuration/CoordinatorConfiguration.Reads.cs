@@ -114,6 +114,7 @@ public partial class CoordinatorConfiguration
         ConfigArgumentValidator.CheckPageSize(options?.PageSize);
         List<ConfigEntry> entries = [];
         LogPosition position = default;
+        IReadOnlyList<LostKeys> lost = [];
         long revision = 0;
         string cluster = "";
         await foreach ((QueryAnswer page, string clusterId) in PagesAsync(prefix, options, cancellationToken).ConfigureAwait(false))
@@ -121,12 +122,14 @@ public partial class CoordinatorConfiguration
             if (revision != 0 && clusterId != cluster)
                 throw new RevisionCompactedException(0, $"{ErrorCode.Compacted}. A different cluster responded during the listing. Start the listing again.");
             cluster = clusterId;
+            if (page.Lost.Count > 0)
+                lost = page.Lost;
             position = LogPosition.Of(page.Position);
             if (revision == 0)
                 revision = options?.Revision ?? page.Position?.Revision ?? 0;
             entries.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)));
         }
-        return new ConfigSnapshot(revision, entries, position.Group) { ClusterId = cluster };
+        return new ConfigSnapshot(revision, entries, position.Group) { ClusterId = cluster, Lost = lost };
     }
 
     private async IAsyncEnumerable<ConfigEntry> EntriesAsync(
@@ -147,6 +150,7 @@ public partial class CoordinatorConfiguration
             Prefix = prefix,
             Limit = options?.PageSize ?? Limits.PageItemsMax,
             KeysOnly = options?.KeysOnly ?? false,
+            SkipLost = options?.SkipsLost ?? false,
             History = options?.Revision is not null,
             Revision = options?.Revision ?? 0,
             AfterKey = After(options),

@@ -197,6 +197,16 @@ public partial class CoordinatorConfiguration
         return response.Result.Revision;
     }
 
+    /// <summary>Rolls back like <see cref="RollBackAsync"/>, but leaves the keys with lost values unchanged.</summary>
+    internal async Task<long> RollBackRetainedAsync(string prefix, long revision, CancellationToken cancellationToken)
+    {
+        Command command = new() { RollBackConfig = new RollBackConfig { Prefix = prefix, Revision = revision, SkipLost = true } };
+        return (await WriteAsync(command, GroupRoutingKey.OfPrefix(prefix), cancellationToken).ConfigureAwait(false)).Result.Revision;
+    }
+
+    /// <summary>Receives the warnings about unencrypted secrets. If it is null, they are logged.</summary>
+    internal Action<string>? SecretWarned { get; set; }
+
     internal async Task<CommandAnswer> WriteAsync(Command command, GroupRoutingKey scope, CancellationToken cancellationToken)
     {
         TimeSpan timeout = _groups.Options.RequestTimeout, began = _groups.Clock.Now().Monotonic, sent = began;
@@ -206,6 +216,8 @@ public partial class CoordinatorConfiguration
             CallResult completion = await _groups.RunAsync(write, scope, cancellationToken).ConfigureAwait(false);
             CommandAnswer response = ((CallResult.Responded)completion).Response;
             ErrorCode error = response.Result?.Error ?? ErrorCode.Internal;
+            if (response.SecretWarning.Length > 0)
+                Warn(response.SecretWarning);
             if (error is ErrorCode.Ok or ErrorCode.KeyNotFound)
                 return response;
             // A server waits only 2 s for the instances, and an instance's first validation can take longer. The write
@@ -218,6 +230,14 @@ public partial class CoordinatorConfiguration
             sent = now;
             write = new WriteOperation(command) { Deadline = began + timeout };
         }
+    }
+
+    private void Warn(string warning)
+    {
+        if (SecretWarned is { } warned)
+            warned(warning);
+        else if (_groups.Options.LoggerFactory is { } loggers)
+            ClientLog.SecretNotEncrypted(loggers.CreateLogger(ClientLog.Category), warning);
     }
 
     private static PutOptions WithContentType(PutOptions? options, string contentType) =>

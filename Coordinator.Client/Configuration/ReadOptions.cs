@@ -50,4 +50,7 @@ public sealed record ReadOptions
     /// first few keys.
     /// </remarks>
     public int? PageSize { get; init; }
+
+    /// <summary>Whether a snapshot lists lost values in <see cref="ConfigSnapshot.Lost"/> instead of failing.</summary>
+    internal bool SkipsLost { get; init; }
 }

@@ -5,8 +5,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Defines all log messages of the client. Event IDs 4000 to 4099 are reserved for the client and never change their
-/// meaning.
+/// Defines all log messages of the client. Event IDs 4000 to 4099 and 4570 to 4579 are reserved for the client and
+/// never change their meaning.
 /// </summary>
 internal static partial class ClientLog
 {
@@ -125,6 +125,9 @@ internal static partial class ClientLog
 
     [LoggerMessage(EventId = 4030, Message = "Lease \"{Name}\" with token {Token} has ended. {Reason}")]
     private static partial void LeaseLost(ILogger log, LogLevel level, string name, long token, string reason);
+
+    [LoggerMessage(4570, LogLevel.Warning, "This client wrote a secret that is not encrypted. {Warning}")]
+    public static partial void SecretNotEncrypted(ILogger log, string warning);
 
     [LoggerMessage(4090, LogLevel.Critical, "The client stopped because of an internal error")]
     public static partial void Faulted(ILogger log, Exception fault);

@@ -31,7 +31,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     /// <summary>The minimum wait for instances that have just started and have not reported yet.</summary>
     private static readonly TimeSpan NewOnesWithin = TimeSpan.FromSeconds(1);
 
-    /// <summary>The time that instances have to warn of the settings that a drop restores.</summary>
+    /// <summary>The time that instances have to warn of the settings that an undo restores.</summary>
     private static readonly TimeSpan ReversalTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>The age after which a stored draft of a rollout is considered abandoned and is deleted.</summary>
@@ -210,13 +210,26 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
     public async Task<ReleaseCheck?> CheckDropAsync(string prefix, string? id, CancellationToken cancellationToken)
     {
         (StoredRollout rollout, long revision) = await GetAsync(prefix, id, cancellationToken).ConfigureAwait(false);
+        return rollout.State != RolloutState.Published ? null : await CheckRestoreAsync(
+            prefix, rollout.Affects, () => RolloutSettingsReader.FindReversalAsync(store, rollout, revision, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    /// <summary>Has the running instances validate the settings that a rollback would restore.</summary>
+    /// <inheritdoc cref="CheckDropAsync"/>
+    public Task<ReleaseCheck?> CheckRollbackAsync(string prefix, RollbackPlan plan, CancellationToken cancellationToken) => CheckRestoreAsync(
+        prefix, instances => plan.Changes.Any(change => change.Key.StartsWith(instances.Prefix, StringComparison.Ordinal)),
+        () => Task.FromResult(plan.ToDraft(prefix)), cancellationToken);
+
+    private async Task<ReleaseCheck?> CheckRestoreAsync(
+        string prefix, Func<InstanceSummary, bool> isAffected, Func<Task<IReadOnlyList<RolloutSettingChange>>> findChanges, CancellationToken cancellationToken)
+    {
         try
         {
-            if (rollout.State == RolloutState.Published
-                && (await store.FindInstancesAsync(new() { Prefix = prefix }, cancellationToken).ConfigureAwait(false)).Summaries.Any(rollout.Affects)
-                && await RolloutSettingsReader.FindReversalAsync(store, rollout, revision, cancellationToken).ConfigureAwait(false) is { Count: > 0 } reversal)
+            if ((await store.FindInstancesAsync(new() { Prefix = prefix }, cancellationToken).ConfigureAwait(false)).Summaries.Any(isAffected)
+                && await findChanges().ConfigureAwait(false) is { Count: > 0 } changes)
             {
-                await TryAsync(prefix, reversal, ReversalTimeout, cancellationToken).ConfigureAwait(false);
+                await TryAsync(prefix, changes, ReversalTimeout, cancellationToken).ConfigureAwait(false);
             }
             return null;
         }

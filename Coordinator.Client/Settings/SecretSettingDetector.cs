@@ -10,6 +10,13 @@ internal static partial class SecretSettingDetector
 {
     public const string Hidden = "(hidden)";
 
+    /// <summary>Decides whether terminals and the console mask a value until the user asks for it.</summary>
+    /// <param name="isSecret">Whether the server marked the value as secret.</param>
+    public static bool IsMasked(string key, string? value, bool isSecret) => isSecret || Holds(key, value);
+
+    /// <inheritdoc cref="IsMasked(string, string?, bool)"/>
+    public static bool IsMasked(Contracts.ConfigEntry entry) => IsMasked(entry.Key, TextDecoder.Decode(entry.Value.Span), entry.Secret);
+
     public static bool Holds(string key, string? value) =>
         IsSecret(key) || (value is not null && (Credential().IsMatch(value) || NameInValue().Matches(value).Any(name => IsSecret(name.Value))));
 

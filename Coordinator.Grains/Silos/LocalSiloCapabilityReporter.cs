@@ -12,7 +12,7 @@ internal sealed class LocalSiloCapabilityReporter(
     OrleansGroupOptions options, ClusterIdentity cluster, PeerDatabases databases, PeerActivationBackoff tombstones)
 {
     /// <summary>The ID of the key with which this silo encrypts secret values, or 0 if there is none.</summary>
-    public uint SecretKey { get; set; }
+    public Func<uint> SecretKey { get; set; } = () => 0;
 
     /// <inheritdoc cref="SiloFacts.StreamGreeting"/>
     public ByteString StreamGreeting { get; set; } = ByteString.Empty;
@@ -20,7 +20,7 @@ internal sealed class LocalSiloCapabilityReporter(
     public void AddTo(SiloFacts facts)
     {
         facts.SupportedLevel = options.Replica.SupportedLevel;
-        facts.SecretKey = SecretKey;
+        facts.SecretKey = SecretKey();
         facts.StreamGreeting = StreamGreeting;
         facts.Unreached.Add(databases.FindUnreached());
         facts.LocalDatabases.Add(databases.FindLocal());

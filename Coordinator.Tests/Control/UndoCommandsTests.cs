@@ -80,6 +80,48 @@ public sealed class UndoCommandsTests : IAsyncLifetime
         Assert.Null(await Stored.GetAsync("app/Items"));
     }
 
+    [Theory]
+    [InlineData("app")]
+    [InlineData("app/")]
+    public async Task An_erased_value_leaves_the_rollout_record_and_is_skipped_only_on_request(string folder)
+    {
+        Group.UnixMs = 1_000_000;
+        await RunAsync(0, "config", "retention", "90d");
+        await Stored.PutAsync("app/Color", "green");
+        await Stored.ReleaseAsync("app/", [new("Db", "mistake")], options: RolloutServer.Unchecked);
+        string good = $"{(await Stored.SnapshotAsync("app/")).Revision}";
+        await Stored.PutAsync("app/Db", "current");
+        await Stored.DeleteAsync("app/Color");
+
+        Assert.Contains("the current value remains", await RunAsync(0, "config", "erase-history", "app/Db"), StringComparison.Ordinal);
+
+        Assert.Equal(0, Group.Log.Snapshot().AsSpan().Count("mistake"u8));
+        Assert.Matches("erase-history +app/Db", await RunAsync(0, "audit"));
+        Assert.Matches(@"app/Db +\(no longer retained\) +current +\S.*\n.*app/Color +green +\(deleted\)", await RunAsync(0, "config", "history", "app/"));
+        Assert.Equal("- app/Color = green\n? app/Db (no longer retained)\n", await RunAsync(0, "config", "diff", folder, good));
+        Assert.Contains("--skip-lost", await RunAsync(1, "config", "rollback", folder, good, "--yes"), StringComparison.Ordinal);
+        Assert.Null(await Stored.GetAsync("app/Color"));
+        await RunAsync(0, "config", "rollback", folder, good, "--yes", "--skip-lost");
+        Assert.Equal(["green", "current"], (await Stored.SnapshotAsync("app/")).Entries.Select(entry => entry.GetString()));
+    }
+
+    [Fact]
+    public async Task The_history_lists_values_of_the_maximum_size()
+    {
+        await Stored.PutAsync("big/a", new string('x', Coordinator.Contracts.Limits.ValueBytesMax));
+        await Stored.PutAsync("big/a", new string('y', Coordinator.Contracts.Limits.ValueBytesMax));
+
+        Assert.Matches("(?s)xxx.*yyy", await RunAsync(0, "config", "history", "big/a"));
+    }
+
+    [Fact]
+    public async Task An_unencrypted_secret_is_reported_to_its_writer()
+    {
+        Assert.Contains("secrets/a is stored unencrypted", await RunAsync(0, "config", "put", "secrets/a", "1"), StringComparison.Ordinal);
+        Assert.DoesNotContain("unencrypted", await RunAsync(0, "config", "put", "plain/a", "1"), StringComparison.Ordinal);
+        Assert.Contains("SecretsUnencrypted", (await _silo.SendAsync("GET", "/v1/status")).Text, StringComparison.Ordinal);
+    }
+
     private async Task<string> RunAsync(int code, params string[] words)
     {
         CoordctlResult result = await new CoordctlRunner(Address).AskAsync([.. words, "--timeout", "1m"]);

@@ -8,6 +8,7 @@ using Coordinator.Silo.Http;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Integrations;
 
@@ -59,7 +60,7 @@ public class InApplicationInterfaceOptionsTests(PostgresServer server) : InAppli
     public async Task A_write_to_a_key_under_CheckedPrefixes_is_validated_by_the_application()
     {
         HostApplicationBuilder builder = Builder();
-        builder.Services.Configure<HttpInterfaceOptions>(options => options.CheckedPrefixes = ["app/"]);
+        builder.Configuration["Coordinator:CheckedPrefixes:0"] = "app/";
         builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = WaitTimeout);
         builder.Configuration.AddCoordinator("app/");
         builder.Services.AddOptions<ShopOptions>().BindConfiguration("Shop").Validate(shop => shop.Items <= 10, "At most 10 items.");
@@ -73,6 +74,33 @@ public class InApplicationInterfaceOptionsTests(PostgresServer server) : InAppli
 
         Assert.Contains("At most 10 items.", rejection.Message, StringComparison.Ordinal);
         Assert.Null(await configuration.GetAsync("app/Shop/Items"));
+    }
+
+    [Fact]
+    public async Task The_key_file_in_the_configuration_encrypts_and_is_announced_to_other_instances()
+    {
+        string file = Path.Combine(Folder, "secrets.key");
+        HostApplicationBuilder Configured()
+        {
+            HostApplicationBuilder builder = Builder();
+            builder.Configuration["Coordinator:Secrets:KeyFile"] = file;
+            builder.Configuration.AddCoordinator("secrets/");
+            return builder;
+        }
+        using NotedLogs logs = new();
+        HostApplicationBuilder withoutFile = Configured();
+        withoutFile.Logging.AddProvider(logs);
+        ILocalSilo first = (await StartAsync(withoutFile)).Services.GetRequiredService<ILocalSilo>();
+        Assert.Contains(file, await logs.FirstAsync(1153).WaitAsync(WaitTimeout), StringComparison.Ordinal);
+        await File.WriteAllTextAsync(file, $"{Convert.ToBase64String(_secretKey)}\r\n", System.Text.Encoding.Unicode);
+
+        await Of(await StartAsync(Configured())).Configuration.PutAsync(Key, "swordfish");
+
+        QueryAnswer stored = null!;
+        await UntilAsync(async () => first.Running?.FindOtherSecretKey([]) is not null
+            && (stored = await first.Running.Groups[0].QueryAsync(new Query { GetConfig = new() { Key = Key } }, CancellationToken.None)).Entries.Count > 0);
+        Assert.True(SecretKey.IsEncrypted(stored.Entries[0].Value.Span));
+        Assert.Equal("swordfish", Configured().Configuration["Shop:Password"]);
     }
 
     private HostApplicationBuilder BuilderWithSecretKey()

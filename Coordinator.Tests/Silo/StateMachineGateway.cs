@@ -12,11 +12,11 @@ namespace Coordinator.Tests.Silo;
 /// A gateway to a fake group that consists only of a state machine, without Raft or storage. Commands and queries
 /// complete immediately, and requests that wait for a lock are never completed.
 /// </summary>
-internal sealed class StateMachineGateway(StateSettings? settings = null) : GroupGateway
+internal sealed class StateMachineGateway(StateSettings? settings = null, CoordinationState? state = null) : GroupGateway
 {
     private readonly Lock _lock = new();
 
-    public State.StateGroup Log { get; } = new(CoordinationState.Create(
+    public State.StateGroup Log { get; } = new(state ?? CoordinationState.Create(
         settings ?? StateSettings.Default, Tests.State.StateGroup.Membership() with { Group = 0 }, 1, new Coordinator.Raft.Term(1)));
 
     /// <summary>The leader's wall clock. The value 1 means that no wall clock time is recorded.</summary>

@@ -71,7 +71,7 @@ internal sealed class AccessCaseGenerator(Random random)
         return command;
     }
 
-    public Query Query(AccessFixture things, Identity who) => random.Next(23) switch
+    public Query Query(AccessFixture things, Identity who) => random.Next(25) switch
     {
         0 => new Query { GetSession = new GetSession { SessionId = Session(things, who) } },
         1 => new Query { GetWait = new GetWait { SessionId = Session(things, who), RequestId = AccessFixture.WaitingRequest } },
@@ -95,6 +95,8 @@ internal sealed class AccessCaseGenerator(Random random)
         19 => new Query { ListPastHoldings = new ListPastHoldings { Prefix = Prefix() } },
         20 => new Query { FindRevision = new FindRevision { UnixMs = 1, Prefix = Prefix() } },
         21 => new Query { GetSummary = new GetSummary() },
+        22 => new Query { ListConfigHistory = new ListConfigHistory { Prefix = Prefix() } },
+        23 => new Query { InspectSecrets = new InspectSecrets() },
         _ => new Query { CheckAccess = new CheckAccess { Permission = Pick(Enum.GetValues<Permission>()), Kind = Pick(Kinds), Prefix = Prefix() } },
     };
 

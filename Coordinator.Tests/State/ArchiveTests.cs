@@ -69,6 +69,82 @@ public sealed class ArchiveTests
         Assert.Equal(0, _group.Snapshot().AsSpan().Count("old-"u8));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Erasing_a_key_removes_its_old_values_and_keeps_those_of_other_keys(bool hasArchive)
+    {
+        _group = hasArchive ? _group : new StateGroup();
+        Put("app/db", "mistake");
+        Put("app/db", "mistake");
+        Advance(2 * Day);
+        long before = Put("app/other", "1");
+        Put("app/other", "2");
+        Put("app/db", "current");
+        Put("~releases/app/~check-1", "mistake");
+        Apply(new() { DeleteConfig = new() { Key = "~releases/app/~check-1" } });
+        Assert.NotEqual(0, _group.Snapshot().AsSpan().Count("mistake"u8));
+
+        Assert.Equal(ErrorCode.Ok, Apply(new() { CompactConfig = new() { Key = "app/db" } }).Result.Error);
+
+        Assert.Equal(0, _group.Snapshot().AsSpan().Count("mistake"u8));
+        _group = _group.Copy();
+        Assert.Equal(new AuditedChange("erase-history", "app/db"), _group.State.Audit.Entries.Last().Change);
+        Assert.Equal(ErrorCode.Compacted, RollBack("app/", before).Result.Error);
+        Apply(new() { RollBackConfig = new() { Prefix = "app/", Revision = before, SkipLost = true } });
+        Assert.Equal("app/db=current app/other=1", List("app/"));
+    }
+
+    [Fact]
+    public void Before_level_13_erasing_and_skipping_are_read_as_an_earlier_version_reads_them()
+    {
+        Command erase = new() { CompactConfig = new() { Key = "a" } }, skip = new() { RollBackConfig = new() { Revision = 1, SkipLost = true } };
+
+        Assert.Equal(new CompactConfig(), FeatureLevels.AsReadAt(12, erase).CompactConfig);
+        Assert.False(FeatureLevels.AsReadAt(12, skip).RollBackConfig.SkipLost);
+        Assert.Equal((13, 13), (FeatureLevels.Required(erase), FeatureLevels.Required(skip)));
+    }
+
+    [Theory]
+    [InlineData("a/", false, 1)]
+    [InlineData("a/", false, 7)]
+    [InlineData("a/1", true, 3)]
+    public void The_pages_of_a_history_list_every_change_with_its_previous_value_and_author(string name, bool isKey, int limit)
+    {
+        Random random = new(limit);
+        Dictionary<string, string?> values = [];
+        List<(string Key, long Revision, string? Before, string? After, string Author)> expected = [], listed = [];
+        for (int step = 0; step < 150; step++)
+        {
+            _nowUs += Day / 40;
+            (string Key, string? Value)[] writes = [.. random.GetItems<string>(["a/1", "a/10", "a/2", "b/1"], 2).Distinct().Order(StringComparer.Ordinal)
+                .Select(key => (key, values.GetValueOrDefault(key) is not null && random.Next(3) == 0 ? null : $"{step}"))];
+            IEnumerable<ConfigOperation> operations = writes.Select(write => write.Value is null
+                ? new ConfigOperation { Delete = new() { Key = write.Key } }
+                : new ConfigOperation { Put = new() { Key = write.Key, Value = ByteString.CopyFromUtf8(write.Value) } });
+            long revision = Apply(new() { Identity = new() { Name = $"user{step}" }, Transaction = new() { Then = { operations } } }).Result.Revision;
+            foreach ((string key, string? value) in writes)
+            {
+                if (step is >= 10 and < 140 && (isKey ? key == name : key.StartsWith(name, StringComparison.Ordinal)))
+                    expected.Insert(0, (key, revision, values.GetValueOrDefault(key), value, $"user{step}"));
+                values[key] = value;
+            }
+        }
+
+        ListConfigHistory list = new() { Prefix = name, IsKey = isKey, Limit = limit, FromUnixMs = Day * 51 / 40_000, ToUnixMs = Day * 180 / 40_000 };
+        for (bool more = true; more; (list.BeforeRevision, list.BeforeKey) = (listed[^1].Revision, listed[^1].Key))
+        {
+            QueryAnswer page = _group.State.Query(new Query { ListConfigHistory = list });
+            more = page.More;
+            listed.AddRange(page.ConfigChanges.Select(change => (change.Entry.Key, change.Entry.ModifyRevision, change.Previous?.Value.ToStringUtf8(),
+                change.Deleted ? null : change.Entry.Value.ToStringUtf8(), change.Author)));
+        }
+
+        Assert.Equal(expected, listed);
+        Assert.Empty(expected.Select(change => (change.Key, change.Revision, change.Author))
+            .Except(_group.State.Query(new Query { ListAudit = new() }).Audit.Select(record => (record.Name, record.Revision, record.Caller))));
+    }
+
     [Fact]
     public void A_restored_backup_has_the_history_but_not_the_revisions_after_the_backup()
     {
@@ -151,6 +227,7 @@ public sealed class ArchiveTests
             Command command = random.Next(100) switch
             {
                 0 => new() { CompactConfig = new() { Revision = revision } },
+                1 or 2 => new() { CompactConfig = new() { Key = key } },
                 < 12 => new() { RollBackConfig = new() { Prefix = prefixes[p], Revision = revision } },
                 < 35 => new() { DeleteConfig = new() { Key = key }, SecretPrefixes = step > 200 ? new() { Prefixes = { "s/" } } : null },
                 _ => new() { PutConfig = new() { Key = key, Value = ByteString.CopyFromUtf8($"{step}") } },

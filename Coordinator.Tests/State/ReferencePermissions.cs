@@ -80,11 +80,12 @@ internal sealed class ReferencePermissions(AccessPolicy asked, AccessFixture thi
         { FindKeys: { } find } => CanRead(who, find.Prefix),
         { FindHoldings: { HasKind: true } find } => _policy.Allows(who, Permission.Observe, find.Kind, find.Prefix),
         { FindHoldings: { } find } => Enum.GetValues<HoldingKind>().All(kind => _policy.Allows(who, Permission.Observe, kind, find.Prefix)),
+        { ListConfigHistory: { } history } => CanRead(who, history.Prefix),
         { FindRevision: { } find } => CanRead(who, find.Prefix),
         { ListPastHoldings: { HasKind: true } list } => _policy.Allows(who, Permission.Observe, list.Kind, list.Name + list.Prefix),
         { ListPastHoldings: { } list } => Enum.GetValues<HoldingKind>().All(kind => _policy.Allows(who, Permission.Observe, kind, list.Name + list.Prefix)),
         { ListSessions: not null } or { ListForcedReleases: not null } => _policy.CanObserveAll(who),
-        { GetAccessPolicy: not null } or { ListAccessTokens: not null } or { ListAudit: not null } =>
+        { GetAccessPolicy: not null } or { ListAccessTokens: not null } or { ListAudit: not null } or { InspectSecrets: not null } =>
             _policy.AllowsAny(who, Permission.Administer),
         { GetSummary: not null } =>
             _policy.AllowsAny(who, Permission.Observe) || _policy.AllowsAny(who, Permission.Hold) || _policy.AllowsAny(who, Permission.Read),

@@ -12,7 +12,7 @@ namespace Coordinator.Tests.Telemetry;
 [CollectionDefinition(Name, DisableParallelization = true)]
 public sealed class MetricsReaderTests : IDisposable
 {
-    private const string Name = "The metrics of the process";
+    internal const string Name = "The metrics of the process";
 
     private readonly Meter _meter = new($"test {Guid.NewGuid()}");
 

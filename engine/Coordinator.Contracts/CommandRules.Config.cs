@@ -31,6 +31,8 @@ public static partial class CommandRules
 
     private static (ErrorCode, string)? CheckCompact(CompactConfig compact) => compact switch
     {
+        { Key.Length: > 0, Revision: 0, RetentionUs: 0 } => ResourceName.Problem(compact.Key) is { } problem ? (ErrorCode.InvalidName, problem) : null,
+        { Key.Length: > 0 } => Invalid("A key cannot be combined with a revision or a retention."),
         { RetentionUs: 0 } => CheckRevision(compact.Revision),
         { Revision: not 0 } => Invalid("Specify either a revision or a retention, but not both."),
         { RetentionUs: < TimeSpan.MicrosecondsPerDay or > 3650 * TimeSpan.MicrosecondsPerDay } =>

@@ -113,6 +113,7 @@ public static class GroupRules
         Command.OperationOneofCase.HandOver => command.HandOver.Name,
         Command.OperationOneofCase.PutConfig => command.PutConfig.Key,
         Command.OperationOneofCase.DeleteConfig => command.DeleteConfig.Key,
+        Command.OperationOneofCase.CompactConfig when command.CompactConfig.Key.Length > 0 => command.CompactConfig.Key,
         Command.OperationOneofCase.PutJob => command.PutJob.Name,
         Command.OperationOneofCase.ChangeJob => command.ChangeJob.Name,
         _ => null,
@@ -139,6 +140,8 @@ public static class GroupRules
         Query.QueryOneofCase.FindHoldings => [Named.Prefix(query.FindHoldings.Prefix)],
         Query.QueryOneofCase.FindKeys => [Named.Prefix(query.FindKeys.Prefix)],
         Query.QueryOneofCase.FindRevision => [Named.Prefix(query.FindRevision.Prefix)],
+        Query.QueryOneofCase.ListConfigHistory =>
+            [query.ListConfigHistory.IsKey ? Named.One(query.ListConfigHistory.Prefix) : Named.Prefix(query.ListConfigHistory.Prefix)],
         Query.QueryOneofCase.ListPastHoldings =>
             query.ListPastHoldings.Name.Length > 0 ? [Named.One(query.ListPastHoldings.Name)] : [Named.Prefix(query.ListPastHoldings.Prefix)],
         Query.QueryOneofCase.ListJobs => query.ListJobs.Name.Length > 0 ? [Named.One(query.ListJobs.Name)] : [Named.Prefix(query.ListJobs.Prefix)],

@@ -32,6 +32,8 @@ public static class QueryRules
         Query.QueryOneofCase.FindRevision =>
             CheckTimes(query.FindRevision.UnixMs, 0) ?? CheckPage(query.FindRevision.Prefix, "", 0),
         Query.QueryOneofCase.GetSummary => CheckTimes(query.GetSummary.UnixMs, 0),
+        Query.QueryOneofCase.ListConfigHistory => CheckHistory(query.ListConfigHistory),
+        Query.QueryOneofCase.InspectSecrets => CheckInspection(query.InspectSecrets),
         Query.QueryOneofCase.GetAccessPolicy => null,
         Query.QueryOneofCase.ListAccessTokens =>
             CheckNumber(query.ListAccessTokens.AfterTokenId) ?? CheckPage("", "", query.ListAccessTokens.Limit),
@@ -59,6 +61,13 @@ public static class QueryRules
             ? (ErrorCode.InvalidRequest, "The permission or resource kind is unknown.")
             : check.Labels.Count > ClusterRules.ReportedLabelsMax ? (ErrorCode.InvalidRequest, "The query has too many labels.")
             : ResourceName.PrefixProblem(check.Prefix) is { } problem ? (ErrorCode.InvalidName, problem) : null;
+
+    private static (ErrorCode, string)? CheckHistory(ListConfigHistory list) =>
+        CheckPage(list.Prefix, list.BeforeKey, list.Limit) ?? CheckRevision(list.BeforeRevision) ?? CheckTimes(list.FromUnixMs, list.ToUnixMs)
+        ?? (list.IsKey ? CheckName(list.Prefix) : null);
+
+    private static (ErrorCode, string)? CheckInspection(InspectSecrets inspect) =>
+        inspect.Prefixes.Count > Limits.PageItemsMax ? (ErrorCode.InvalidRequest, $"The query has more than {Limits.PageItemsMax} prefixes.") : null;
 
     private static (ErrorCode, string)? CheckJobs(ListJobs list) =>
         list.Runs < 0 ? (ErrorCode.InvalidRequest, $"The number of past runs must not be negative, but is {list.Runs}.")

@@ -142,7 +142,9 @@ internal static class GlobalOptions
         // The command that runs under a lock can outlive coordctl.
         options.ExpiresSessionsOnExit = false;
         DatabaseOf(parsed)?.Connect(options);
-        return new CoordinatorClient(options);
+        CoordinatorClient client = new(options);
+        client.Configuration.SecretWarned = warning => Console.Error.WriteLine(CommandOutputWriter.Printable($"coordctl: {warning}"));
+        return client;
     }
 
     /// <summary>Creates a client for operations that only the HTTP interface provides.</summary>

@@ -67,7 +67,7 @@ public static class CoordinatorSiloHostingExtensions
         var environment = services.LastOrDefault(service => service.ServiceType == typeof(IHostEnvironment))?.ImplementationInstance as IHostEnvironment;
         OrleansGroupOptionsReader reader = new(connect, configure, environment);
         OrleansGroupOptions ReadOptions() => reader.Read(builder.Configuration, NullLogger.Instance);
-        InApplicationSettingsSource settings = new(() => OrleansGroupOptionsReader.DatabaseOf(ReadOptions()), services, environment)
+        InApplicationSettingsSource settings = new(() => OrleansGroupOptionsReader.DatabaseOf(ReadOptions()), services, builder.Configuration, environment)
         {
             IsInApplicationSilo = true,
             ReadPeerDatabases = () => ReadOptions().Databases.Values,

@@ -126,7 +126,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
             InstanceOptions options = new();
             Configure(options, builder.Configuration, services: null);
             return HasDatabase(options) ? options : throw new InvalidOperationException(noDatabase);
-        }, builder.Services, environment);
+        }, builder.Services, builder.Configuration, environment);
         InApplicationRegistration.Add<InApplicationSiloHost>(builder.Services, builder.Configuration, settings);
         // Insert the silo as the first hosted service, so that it starts first and stops last. Other hosted services
         // may need locks while they start.

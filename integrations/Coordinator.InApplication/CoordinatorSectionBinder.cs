@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
+using Coordinator.Server.Access;
 using Coordinator.Server.Instances;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
@@ -95,6 +96,8 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
     public void LogProblems(ILogger log)
     {
         BindClient(new());
+        // This read marks the keys as known. The silo reports an unusable key file.
+        _ = new ConfiguredSecretOptions(Reader);
         Reader.CheckForUnknownKeys();
         foreach (string problem in Reader.Problems)
             InstanceLogMessages.SettingIgnored(log, problem);

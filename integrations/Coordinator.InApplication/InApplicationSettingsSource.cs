@@ -4,6 +4,7 @@ using Coordinator.Configuration.Provider;
 using Coordinator.Replica.State;
 using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -18,7 +19,8 @@ namespace Coordinator.InApplication;
 /// </summary>
 /// <param name="read">Returns the options that are known without the application's services.</param>
 /// <param name="services">The application's service collection, before the service provider is built.</param>
-internal sealed class InApplicationSettingsSource(Func<InstanceOptions> read, IServiceCollection services, IHostEnvironment? environment)
+internal sealed class InApplicationSettingsSource(
+    Func<InstanceOptions> read, IServiceCollection services, IConfiguration configuration, IHostEnvironment? environment)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
 
@@ -52,8 +54,10 @@ internal sealed class InApplicationSettingsSource(Func<InstanceOptions> read, IS
     private void Prepare()
     {
         read();
-        _interfaces = new OptionsFactory<HttpInterfaceOptions>(
+        HttpInterfaceOptions interfaces = new OptionsFactory<HttpInterfaceOptions>(
             Instances<IConfigureOptions<HttpInterfaceOptions>>(), Instances<IPostConfigureOptions<HttpInterfaceOptions>>()).Create(Options.DefaultName);
+        interfaces.Secrets.Bind(configuration);
+        _interfaces = interfaces;
     }
 
     private IEnumerable<T> Instances<T>() =>

@@ -25,8 +25,6 @@ internal static class OptionsReader
         + "If all servers run on this machine, set Coordinator:Orleans:Endpoint to a loopback address instead. "
         + "If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true).";
 
-    private static readonly IReadOnlyList<string> SecretPrefixes = ["secrets/"];
-
     /// <summary>Reads and validates the options.</summary>
     /// <exception cref="StartupException">The options are invalid.</exception>
     public static CoordinatorOptions Read(IConfiguration configuration)
@@ -74,6 +72,7 @@ internal static class OptionsReader
         CertificateOptions? certificate = ReadCertificate(settings, storage.SharedFolder);
         (string? operatorToken, string? operatorTokenPath) = ReadOperatorToken(settings);
         bool requiresAuthentication = settings.Flag("RequireAuthentication", false);
+        ConfiguredSecretOptions secrets = ReadSecrets(settings);
         CoordinatorOptions options = new()
         {
             Listen = listen,
@@ -84,10 +83,10 @@ internal static class OptionsReader
             RequireAuthentication = requiresAuthentication,
             OperatorToken = operatorToken,
             OperatorTokenPath = operatorTokenPath,
-            SecretKeys = ReadSecretKeys(settings),
-            SecretKeyPath = settings.Path("Secrets:KeyFile"),
-            SecretPrefixes = settings.List("Secrets:Prefixes") is { Count: > 0 } prefixes ? prefixes : SecretPrefixes,
-            CheckedPrefixes = settings.List("CheckedPrefixes"),
+            SecretKeys = secrets.Keys,
+            SecretKeyPath = secrets.KeyFile,
+            SecretPrefixes = secrets.SecretPrefixes is { Count: > 0 } prefixes ? prefixes : EffectiveSecretOptions.DefaultPrefixes,
+            CheckedPrefixes = secrets.CheckedPrefixes,
             RequestsPerSecond = settings.Number("RequestsPerSecond", 0, 0, 1_000_000),
             AllowedHosts = ReadCallers(settings, "AllowedHosts", AllowListParser.ParseHost, AllowListParser.HostAllowed),
             AllowedOrigins = ReadCallers(settings, "AllowedOrigins", AllowListParser.ParseOrigin, AllowListParser.OriginAllowed),
@@ -191,19 +190,12 @@ internal static class OptionsReader
         return new JwtOptions(issuer ?? "", audience ?? "", keys, identity, groups);
     }
 
-    private static IReadOnlyList<ReadOnlyMemory<byte>> ReadSecretKeys(SettingReader settings)
+    private static ConfiguredSecretOptions ReadSecrets(SettingReader settings)
     {
-        if (settings.Path("Secrets:KeyFile") is not { } file)
-            return [];
-        try
-        {
-            return SecretKeyFileReader.Read(file);
-        }
-        catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
-        {
-            settings.AddProblem($"Coordinator:Secrets:KeyFile {file} cannot be used: {e.Message}");
-            return [];
-        }
+        ConfiguredSecretOptions secrets = new(settings);
+        if (secrets.Problem is { } problem)
+            settings.AddProblem(problem);
+        return secrets;
     }
 
     private static List<string> ReadCallers(

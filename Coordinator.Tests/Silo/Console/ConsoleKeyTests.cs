@@ -176,7 +176,8 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         IPage page = await OpenAsync("app/size");
         await Button(page, "Edit").ClickAsync();
         await page.GetByLabel("Value").FillAsync("11");
-        await page.RouteAsync("**/v1/config/app%2Fsize", route => route.FulfillAsync(new() { Status = 401, ContentType = "application/json", Body = "{}" }));
+        await page.RouteAsync("**/v1/config/app%2Fsize*",
+            route => route.FulfillAsync(new() { Status = 401, ContentType = "application/json", Body = "{}" }));
         await PutAsync("app/size", "12");
         await Expect(page.Locator("main")).ToContainTextAsync("sign in with an access token");
         await page.UnrouteAllAsync();

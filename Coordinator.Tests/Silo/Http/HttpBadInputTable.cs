@@ -50,7 +50,8 @@ internal static class HttpBadInputTable
         ($$"""{"sessionId":"7","also":[{{Several(Limits.ResourcesPerRequestMax)}}]}""", ErrorCode.TooManyResources));
 
     /// <summary>The routes for which one HTTP request causes more than one request to the Raft group.</summary>
-    public static readonly IReadOnlyList<string> AskSeveralTimes = ["POST /v1/releases", "POST /v1/releases/drop", "GET /v1/instances"];
+    public static readonly IReadOnlyList<string> AskSeveralTimes =
+        ["POST /v1/releases", "POST /v1/releases/drop", "GET /v1/instances", "POST /v1/config/rollback", "POST /v1/config-history/erase"];
 
     public static readonly IReadOnlyDictionary<string, RouteInput> Routes = new Dictionary<string, RouteInput>
     {
@@ -158,6 +159,10 @@ internal static class HttpBadInputTable
             ("""{"expectedVersion":-1}""", ErrorCode.InvalidRequest), ("""{"expectedRevision":"x"}""", ErrorCode.InvalidRequest)),
         ["DELETE /v1/config/{name}"] = new("{}", PerhapsInSession,
             ("""{"expectedVersion":-1}""", ErrorCode.InvalidRequest), ("""{"expectedRevision":"x"}""", ErrorCode.InvalidRequest)),
+        ["GET /v1/config-history"] = new("{}", [.. Page, Prefix("prefix"), Prefix("beforeKey"), Count("beforeRevision"), Flag("secrets")],
+            ("""{"key":"a","prefix":"a"}""", ErrorCode.InvalidRequest)),
+        ["POST /v1/config-history/erase"] = new("""{"key":"a"}""", PerhapsInSession,
+            ("{}", ErrorCode.InvalidRequest), ("""{"key":"a/"}""", ErrorCode.InvalidName), ("""{"key":""}""", ErrorCode.InvalidName)),
         ["POST /v1/config/compact"] = new("""{"revision":1}""",
             [.. PerhapsInSession, Count("revision", missing: ErrorCode.InvalidRequest)]),
         ["POST /v1/config/rollback"] = new("""{"prefix":"","revision":1}""",

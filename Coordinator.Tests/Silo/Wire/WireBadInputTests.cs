@@ -58,6 +58,8 @@ public sealed class WireBadInputTests : IAsyncLifetime
         new() { FindHoldings = new FindHoldings { AfterKind = (HoldingKind)(-1) } },
         new() { FindKeys = new FindKeys { Text = "a", Folders = true } },
         new() { ListPastHoldings = new ListPastHoldings { Name = "a", Prefix = "a" } },
+        new() { ListConfigHistory = new ListConfigHistory { IsKey = true } },
+        new() { InspectSecrets = new InspectSecrets { Prefixes = { Enumerable.Repeat("a", Limits.PageItemsMax + 1) } } },
         new() { FindRevision = new FindRevision { UnixMs = -1 } },
         new() { GetSummary = new GetSummary { UnixMs = -1 } },
         new() { GetAccessPolicy = new GetAccessPolicy(), SeenIndex = -1 },

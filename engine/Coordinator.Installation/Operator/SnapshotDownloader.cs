@@ -62,7 +62,8 @@ internal sealed class SnapshotDownloader : IDisposable
     private async Task<T> RequestAsync<T>(
         string path, bool waits, Func<HttpResponseMessage, CancellationTokenSource, Task<T>> read, CancellationToken stopping)
     {
-        var from = new Uri(_silo, path);
+        // An application serves the routes under a path such as /coordinator.
+        Uri atRoot = new(_silo, path), from = new(_silo.GetLeftPart(UriPartial.Path).TrimEnd('/') + path);
         using var silence = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         silence.CancelAfter(ReadTimeout);
         try
@@ -72,6 +73,12 @@ internal sealed class SnapshotDownloader : IDisposable
                 using HttpResponseMessage response = await _http.GetAsync(from, HttpCompletionOption.ResponseHeadersRead, silence.Token);
                 if (response.IsSuccessStatusCode)
                     return await read(response, silence);
+                // The URL of a standalone server can have any path, such as that of its status page.
+                if (response.StatusCode == HttpStatusCode.NotFound && from != atRoot)
+                {
+                    from = atRoot;
+                    continue;
+                }
                 if (!waits || response.StatusCode != HttpStatusCode.TooManyRequests)
                 {
                     string problem = await response.Content.ReadAsStringAsync(silence.Token);

@@ -146,8 +146,8 @@ internal sealed class EntryApplier(
         Terms.Applied(entry.Index, entry.Term);
         snapshots.Applied(entry);
         // After a feature level upgrade, request a snapshot. The next start then finds the new level in storage and
-        // upgrades the database schema.
-        if (command?.RaiseFeatureLevel is not null)
+        // upgrades the database schema. After an erasure, the snapshot replaces the one that has the erased values.
+        if (command?.RaiseFeatureLevel is not null || (command?.CompactConfig is { Key.Length: > 0 } && result.Result.Error == ErrorCode.Ok))
             replica.Activation.Snapshots.Request();
         Hook?.Invoke(entry, result, _applied);
         watches.EntryApplied(_applied, revisionBefore);

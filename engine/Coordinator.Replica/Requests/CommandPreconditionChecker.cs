@@ -35,6 +35,8 @@ internal sealed class CommandPreconditionChecker(ReplicaContext replica, Command
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.GuardedReleases => "An access policy with the permission \"report\"",
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Jobs => "An access policy with a job quota",
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Quotas => "An access policy with quotas",
+            Command.OperationOneofCase.RollBackConfig => "A rollback that skips lost values",
+            Command.OperationOneofCase.CompactConfig when command.CompactConfig.Key.Length > 0 => "Erasing the history of a key",
             Command.OperationOneofCase.CompactConfig => "Setting the history retention",
             var operation => $"{operation}",
         };

@@ -41,6 +41,8 @@ public sealed partial class CoordinationState
         };
         if (command.CompactConfig is { RetentionUs: > 0 and var retentionUs })
             Record(command, new AuditedChange("set-retention", "", NewVersion: retentionUs / TimeSpan.MicrosecondsPerDay), context);
+        else if (command.CompactConfig is { Key: { Length: > 0 } key })
+            Record(command, new AuditedChange("erase-history", key), context);
         else if (command.CompactConfig is { } compact)
             Record(command, new AuditedChange("compact", "", NewVersion: compact.Revision), context);
         else if (action == AuditAction.Rollback && command.RollBackConfig is { } rollBack)

@@ -179,6 +179,12 @@ public static class FeatureLevels
     /// <summary>The level from which every server keeps the timeline in its peers' own database up to date.</summary>
     internal const int RecordedTimelines = 13;
 
+    /// <summary>The level from which one key's history can be erased, and a rollback can skip lost values.</summary>
+    internal const int HistoryErasure = 13;
+
+    /// <summary>The level from which every application reads the options for secrets from its configuration.</summary>
+    internal const int ConfiguredSecrets = 13;
+
     /// <summary>The level from which an old transaction in the database does not slow down a peer's writes.</summary>
     internal const int PeerRowGenerations = 12;
 
@@ -217,6 +223,7 @@ public static class FeatureLevels
             : command.AcquireLock is { Upgradeable: true } ? UpgradeableLocks
             : command.PutJob is { Report: not null } ? JobDueTimeLedger
             : command.PutJob is { Unregister: true } ? JobUnregistration
+            : command is { CompactConfig.Key.Length: > 0 } or { RollBackConfig.SkipLost: true } ? HistoryErasure
             : command.CompactConfig is { RetentionUs: not 0 } ? SettingsArchive
             : IsLargeTransaction(command) || RestrictsReports(command) ? GuardedReleases
             : HasQuotasOfJobs(command) ? Jobs
@@ -258,6 +265,10 @@ public static class FeatureLevels
             command = command.Clone();
             command.CompactConfig.RetentionUs = 0;
         }
+        if (command.CompactConfig is { Key.Length: > 0 } && level < HistoryErasure)
+            command = new Command(command) { CompactConfig = { Key = "" } };
+        if (command.RollBackConfig is { SkipLost: true } && level < HistoryErasure)
+            command = new Command(command) { RollBackConfig = { SkipLost = false } };
         if (level < GuardedReleases && RestrictsReports(command))
             command = WithoutReportGrants(command);
         bool isKnown = Required(command.OperationCase) <= level;

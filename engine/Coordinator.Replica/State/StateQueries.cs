@@ -42,6 +42,8 @@ internal static class StateQueries
             Query.QueryOneofCase.ListPastHoldings => PastGrantSearch.Respond(state.Holdings, query.ListPastHoldings, response),
             Query.QueryOneofCase.FindRevision => ConfigQueries.FindRevision(state.Config, query.FindRevision, response),
             Query.QueryOneofCase.GetSummary => GroupSummaryBuilder.Respond(state, query, response),
+            Query.QueryOneofCase.ListConfigHistory => ConfigHistorySearch.Respond(state, query, response),
+            Query.QueryOneofCase.InspectSecrets => StoredSecretInspector.Respond(state, query.InspectSecrets, nowUs, response),
             Query.QueryOneofCase.FindKeys => ConfigKeySearch.Respond(state.Config, query.FindKeys, response),
             Query.QueryOneofCase.GetAccessPolicy or Query.QueryOneofCase.ListAccessTokens or Query.QueryOneofCase.FindAccessToken
                 or Query.QueryOneofCase.CheckAccess or Query.QueryOneofCase.ListAudit

@@ -76,6 +76,16 @@ internal static partial class ClientApiLogMessages
         "Failed to drop settings rollout {Release} after an application instance reported that it cannot run with the new settings. {Problem}")]
     public static partial void ReleaseNotDropped(this ILogger logger, string release, string problem);
 
+    [LoggerMessage(1152, LogLevel.Warning, "The secret {Key} is stored unencrypted. {Remedy}")]
+    public static partial void SecretNotEncrypted(this ILogger logger, string key, string remedy);
+
+    [LoggerMessage(1153, LogLevel.Error, "This instance cannot encrypt or decrypt secrets. {Problem}")]
+    public static partial void KeyFileUnusable(this ILogger logger, string problem);
+
+    [LoggerMessage(1154, LogLevel.Warning,
+        "Coordinator:Secrets and Coordinator:CheckedPrefixes do not apply to writes until you run coordctl confirm-upgrade")]
+    public static partial void SecretOptionsPending(this ILogger logger);
+
     [LoggerMessage(1150, LogLevel.Information, "Expired session {SessionId} of group {Group} because its process has exited")]
     public static partial void SessionAbandoned(this ILogger logger, long sessionId, int group);
 

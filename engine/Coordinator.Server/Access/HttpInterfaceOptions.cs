@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Server.Access;
 
 namespace Coordinator.Silo.Http;
 
@@ -41,14 +42,21 @@ public sealed class HttpInterfaceOptions
     /// Gets or sets the encryption keys for secret configuration values. Each key must have at least 32 random bytes.
     /// </summary>
     /// <remarks>The first key encrypts, and all keys can decrypt. All servers need the same keys.</remarks>
-    public IReadOnlyList<ReadOnlyMemory<byte>> SecretKeys { get; set; } = [];
+    /// <value>If you do not set the keys, the server reads them from <c>Coordinator:Secrets:KeyFile</c>.</value>
+    public IReadOnlyList<ReadOnlyMemory<byte>> SecretKeys { get => Secrets.KeysInCode ?? []; set => Secrets.KeysInCode = value; }
 
     /// <summary>
     /// Gets or sets the prefixes of the configuration keys whose values are encrypted as secrets. The prefixes apply
     /// only if <see cref="SecretKeys"/> contains an encryption key.
     /// </summary>
-    /// <value>The default is "secrets/".</value>
-    public IReadOnlyList<string> SecretPrefixes { get; set; } = ["secrets/"];
+    /// <value>If you set none, the server uses <c>Coordinator:Secrets:Prefixes</c> or "secrets/".</value>
+    public IReadOnlyList<string> SecretPrefixes
+    {
+        get => Secrets.PrefixesInCode ?? EffectiveSecretOptions.DefaultPrefixes;
+        set => Secrets.PrefixesInCode = value;
+    }
+
+    internal EffectiveSecretOptions Secrets { get; set; } = new();
 
     /// <summary>The secret handling of <c>coordctl</c> when it serves its own requests, or null in a server.</summary>
     internal Server.Instances.CoordctlOfflineSecretPolicy? Offline { get; init; }
@@ -58,8 +66,8 @@ public sealed class HttpInterfaceOptions
     /// application instances that use a key validate each write or deletion. If any instance rejects the change, the
     /// server rejects it too.
     /// </summary>
-    /// <value>The default is empty.</value>
-    public IReadOnlyList<string> CheckedPrefixes { get; set; } = [];
+    /// <value>If you do not set the prefixes, the server uses <c>Coordinator:CheckedPrefixes</c>.</value>
+    public IReadOnlyList<string> CheckedPrefixes { get => Secrets.CheckedPrefixesInCode ?? []; set => Secrets.CheckedPrefixesInCode = value; }
 
     /// <summary>
     /// Gets or sets the maximum number of HTTP and WebSocket requests per second for each caller. Authenticated callers

@@ -54,6 +54,7 @@ internal static class PermissionDeniedMessageBuilder
     {
         Query.QueryOneofCase.GetConfig => Right(Permission.Read, AccessKind.Config, query.GetConfig.Key),
         Query.QueryOneofCase.ListConfig => Right(Permission.Read) + ForAll(AccessKind.Config, query.ListConfig.Prefix),
+        Query.QueryOneofCase.ListConfigHistory => Right(Permission.Read) + ForAll(AccessKind.Config, query.ListConfigHistory.Prefix),
         Query.QueryOneofCase.FindKeys => Right(Permission.Read) + ForAll(AccessKind.Config, query.FindKeys.Prefix),
         Query.QueryOneofCase.GetLock => Right(Permission.Observe, query.GetLock.Kind, query.GetLock.Name),
         Query.QueryOneofCase.ListLocks => Right(Permission.Observe) + ForAll(query.ListLocks.Kind, query.ListLocks.Prefix),
@@ -66,7 +67,7 @@ internal static class PermissionDeniedMessageBuilder
         Query.QueryOneofCase.ListSessions or Query.QueryOneofCase.ListForcedReleases =>
             $"{Right(Permission.Observe)} for all kinds of names",
         Query.QueryOneofCase.GetAccessPolicy or Query.QueryOneofCase.ListAccessTokens or Query.QueryOneofCase.ListAudit
-            or Query.QueryOneofCase.ListQuotas => Administer,
+            or Query.QueryOneofCase.ListQuotas or Query.QueryOneofCase.InspectSecrets => Administer,
         Query.QueryOneofCase.CheckAccess when query.CheckAccess.Permission == Permission.Administer => Administer,
         Query.QueryOneofCase.CheckAccess =>
             Right(query.CheckAccess.Permission) + ForAll(query.CheckAccess.Kind, query.CheckAccess.Prefix),

@@ -23,7 +23,7 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _recording;
 
-    /// <summary>Starts to record in the background.</summary>
+    /// <summary>Starts to record, and runs the <see cref="OldSecretExpirer"/> until disposal.</summary>
     /// <param name="whenReady">Returns the groups, or null while the silo cannot serve requests.</param>
     public SecretPrefixRecorder(Func<IReadOnlyList<GroupGateway>?> whenReady, HttpInterfaceOptions options, ILogger log) =>
         _recording = Task.Run(() => RunAsync(whenReady, options, log));
@@ -39,9 +39,7 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
         PrefixList own = secrets.Describe();
         if (recorded.KeyId != own.KeyId || own.Prefixes.Except(recorded.Prefixes.DefaultIfEmpty(SecretPrefixSet.DefaultPrefix)).Any())
         {
-            // A transaction without operations changes nothing else.
-            Transaction nothing = new() { Compares = { new Compare { Key = "secrets", Exists = false } } };
-            CommandAnswer response = await group.ExecuteAsync(new Command { Identity = identity, Transaction = nothing, SecretPrefixes = own }, stopping);
+            CommandAnswer response = await group.ExecuteAsync(new Command(OldSecretExpirer.CreateEmptyWrite()) { SecretPrefixes = own }, stopping);
             if (response.Result.Error != ErrorCode.Ok)
                 return false;
         }
@@ -57,22 +55,41 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
 
     private async Task RunAsync(Func<IReadOnlyList<GroupGateway>?> whenReady, HttpInterfaceOptions options, ILogger log)
     {
+        Task expiring = Task.CompletedTask;
         try
         {
+            if (options.Secrets is { KeysInCode: null, Configured.Problem: { } problem })
+                log.KeyFileUnusable(problem);
             IReadOnlyList<GroupGateway>? groups;
             while ((groups = whenReady()) is null)
                 await Task.Delay(ReadyInterval, _stopping.Token);
-            foreach (GroupGateway group in groups)
+            expiring = OldSecretExpirer.RunAsync(groups, TimeProvider.System, log, _stopping.Token);
+            while (options.Secrets.Pending is { } unknown && await unknown.RefreshAsync(groups[0], _stopping.Token) is not null)
+                await Task.Delay(RetryDelay, _stopping.Token);
+            if (options.Secrets.Pending is { } pending)
             {
-                while (!await TryRecordAsync(group, groups.Count, SecretValueProtector.Of(options, groups), _stopping.Token))
+                log.SecretOptionsPending();
+                await RecordAsync(groups, options);
+                for (; !pending.IsActive; pending.Observe(groups[0].KnownFeatureLevel))
                     await Task.Delay(RetryDelay, _stopping.Token);
             }
+            await RecordAsync(groups, options);
         }
         // The next write of a secret records the prefixes too, so a failure must not stop the silo.
         catch (Exception e)
         {
             if (!_stopping.IsCancellationRequested)
                 log.CommandFailed(e, Command.OperationOneofCase.Transaction);
+        }
+        await expiring;
+    }
+
+    private async Task RecordAsync(IReadOnlyList<GroupGateway> groups, HttpInterfaceOptions options)
+    {
+        foreach (GroupGateway group in groups)
+        {
+            while (!await TryRecordAsync(group, groups.Count, SecretValueProtector.Of(options, groups), _stopping.Token))
+                await Task.Delay(RetryDelay, _stopping.Token);
         }
     }
 }

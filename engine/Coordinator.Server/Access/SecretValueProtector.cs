@@ -25,18 +25,25 @@ namespace Coordinator.Server.Access;
 /// <param name="others">Returns the ids of the encryption keys that other silos use.</param>
 internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloEncryptionKeyId>> others)
 {
-    private IReadOnlyList<SecretKey> Keys => keys();
+    /// <summary>The keys if they are allowed to encrypt, and otherwise none.</summary>
+    private IReadOnlyList<SecretKey> Keys => Options is { EncryptionKeys.Count: 0 } ? [] : keys();
+
+    private IReadOnlyList<string> Prefixes => Options?.Prefixes ?? prefixes;
+
+    private EffectiveSecretOptions? Options { get; init; }
 
     private CoordctlOfflineSecretPolicy? Offline { get; init; }
 
     public static SecretValueProtector Of(HttpInterfaceOptions options, IReadOnlyList<GroupGateway> gateways)
     {
         // Cache the encryption keys, and rebuild the cache when the keys in the options change while the silo runs.
-        KeysOf known = new(options.SecretKeys);
+        EffectiveSecretOptions secrets = options.Secrets;
+        KeysOf known = new(secrets.DecryptionKeys);
         return new(
-            () => (known.IsMadeOf(options.SecretKeys) ? known : known = new KeysOf(options.SecretKeys)).Keys, options.SecretPrefixes,
+            () => (known.IsMadeOf(secrets.DecryptionKeys) ? known : known = new KeysOf(secrets.DecryptionKeys)).Keys, secrets.DeclaredPrefixes,
             () => gateways[0].SecretKeys())
         {
+            Options = secrets,
             Offline = options.Offline,
         };
     }
@@ -47,24 +54,60 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     /// </summary>
     public PrefixList? PrefixesFor(Command command)
     {
-        bool affectsSecrets = command.CompactConfig is { RetentionUs: > 0 }
-            || Overlaps(command.PutConfig?.Key ?? command.DeleteConfig?.Key ?? command.RollBackConfig?.Prefix)
-            || (command.Transaction is { } all && all.Then.Concat(all.Else).Any(one => Overlaps(one.Put?.Key ?? one.Delete?.Key ?? one.DeletePrefix?.Prefix)));
+        bool affectsSecrets = command.CompactConfig is { RetentionUs: > 0 } or { Key.Length: > 0 } || Affects(command, Prefixes);
         return affectsSecrets && Offline is null ? Describe() : null;
     }
 
     /// <summary>Returns the secret prefixes and the ID of the encryption key that this or another silo uses.</summary>
-    public PrefixList Describe() => new() { Prefixes = { prefixes }, KeyId = Keys is [var own, ..] ? own.Id : others() is [var other, ..] ? other.Key : 0 };
+    public PrefixList Describe() => new() { Prefixes = { Prefixes }, KeyId = Keys is [var own, ..] ? own.Id : others() is [var other, ..] ? other.Key : 0 };
 
-    private bool Overlaps(string? name)
+    /// <summary>Returns whether a command can write or delete a key under one of the prefixes.</summary>
+    public static bool Affects(Command command, IReadOnlyList<string> some) =>
+        Overlaps(command.PutConfig?.Key ?? command.DeleteConfig?.Key ?? command.RollBackConfig?.Prefix, some)
+        || (command.Transaction is { } all && Affects(all, some));
+
+    private static bool Affects(Transaction all, IReadOnlyList<string> some) =>
+        all.Then.Concat(all.Else).Any(one => Overlaps(one.Put?.Key ?? one.Delete?.Key ?? one.DeletePrefix?.Prefix, some));
+
+    private static bool Overlaps(string? name, IReadOnlyList<string> some)
     {
-        for (int i = 0; name is not null && i < prefixes.Count; i++)
+        for (int i = 0; name is not null && i < some.Count; i++)
         {
-            if (name.StartsWith(prefixes[i], StringComparison.Ordinal) || prefixes[i].StartsWith(name, StringComparison.Ordinal))
+            if (name.StartsWith(some[i], StringComparison.Ordinal) || some[i].StartsWith(name, StringComparison.Ordinal))
                 return true;
         }
         return false;
     }
+
+    /// <summary>Returns the secret prefixes that can contain a key under a prefix.</summary>
+    public PrefixList PrefixesAround(string prefix) => new() { Prefixes = { prefixes.Where(secret => Overlaps(prefix, [secret])) } };
+
+    /// <summary>Returns whether a key is meant to be secret, regardless of whether its prefix is in effect.</summary>
+    public bool IsDeclared(string key)
+    {
+        for (int i = 0; i < prefixes.Count; i++)
+        {
+            if (key.StartsWith(prefixes[i], StringComparison.Ordinal))
+                return true;
+        }
+        return false;
+    }
+
+    /// <summary>Returns a secret key whose value an applied command stored as plaintext, or null.</summary>
+    public string? FindUnencrypted(Command proposed, CommandResult result) => proposed switch
+    {
+        _ when result.Error != ErrorCode.Ok => null,
+        { PutConfig: { } put } => FindUnencrypted(put),
+        { Transaction: { } all } =>
+            PutsOf(result.Outcome == Outcome.DoneElse ? all.Else : all.Then).Select(FindUnencrypted).FirstOrDefault(key => key is not null),
+        _ => null,
+    };
+
+    private string? FindUnencrypted(PutConfig put) => SecretKey.IsEncrypted(put.Value.Span) ? null
+        : IsDeclared(put.Key) ? put.Key
+        : ReleaseNames.IsRelease(put.Key) && StoredRollout.Read(put.Key, put.Value.Span) is { State: RolloutState.Out } rollout
+            ? rollout.Changes.FirstOrDefault(change => change.After is not null && IsDeclared(change.Key))?.Key
+        : null;
 
     public bool IsSecret(string key) => Keys.Count > 0 && IsBelowPrefix(key);
 
@@ -128,16 +171,26 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
             : revealed;
     }
 
-    /// <summary>Decrypts the values in a query response.</summary>
+    /// <summary>Decrypts the values in a query response, and marks the secret ones.</summary>
     /// <param name="showsSecrets">
     /// False to leave the values of secret keys encrypted because no caller will see them.
     /// </param>
     public QueryAnswer Reveal(QueryAnswer response, bool showsSecrets = true)
     {
         bool IsShown(ConfigEntry entry) => showsSecrets || !IsSecret(entry);
-        if (!response.Entries.Any(entry => IsShown(entry) && IsEncrypted(entry)))
+        if (response.ConfigChanges.Count == 0 && !response.Entries.Any(IsMarked))
             return response;
         QueryAnswer revealed = response.Clone();
+        foreach (ConfigEntry entry in revealed.Entries)
+            entry.Secret = IsMarked(entry);
+        // A value that a retired key encrypted counts as lost, so that it does not hide the rest of the history.
+        foreach (PastConfigChange change in revealed.ConfigChanges)
+        {
+            if (!TryReveal(change.Entry) && Offline is null)
+                (change.Lost, change.Entry.Value) = (true, ByteString.Empty);
+            if (!TryReveal(change.Previous) && Offline is null)
+                change.Previous = null;
+        }
         return RevealAll(revealed.Entries.Where(IsShown)) is { } unreadable
             ? new QueryAnswer { Position = response.Position, Error = unreadable.Code, Message = unreadable.Message }
             : revealed;
@@ -145,7 +198,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
 
     public WatchPage Reveal(WatchPage page)
     {
-        if (!page.Events.Any(one => IsEncrypted(one.Entry) || IsEncrypted(one.Previous)))
+        if (!page.Events.Any(one => IsMarked(one.Entry) || IsMarked(one.Previous)))
             return page;
         WatchPage revealed = page.Clone();
         return RevealAll(revealed.Events.SelectMany(one => new[] { one.Entry, one.Previous })) is { } unreadable
@@ -177,7 +230,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
             || record.Changes.Any(change => (change.Before ?? change.After) is not null && (change.LacksPreviousValue || HasPrefix(change.Key))));
 
     /// <summary>Returns whether a key is under a secret prefix, even if no encryption key is configured.</summary>
-    public bool HasPrefix(string key) => prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+    public bool HasPrefix(string key) => Prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
 
     // A settings rollout can contain secret values, so it counts as secret whenever any silo has an encryption key.
     private bool IsBelowPrefix(string key) => HasPrefix(key) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0));
@@ -194,6 +247,9 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
             ? (ErrorCode.InvalidRequest, $"The value of {put.Key} cannot be stored because it begins with the bytes that mark an encrypted value.")
             : null;
 
+    // A rollout's record can contain secret values, even if no encryption key is configured.
+    private bool IsMarked(ConfigEntry? entry) => entry is not null && (IsEncrypted(entry) || IsDeclared(entry.Key) || ReleaseNames.IsRelease(entry.Key));
+
     private static bool IsEncrypted(ConfigEntry? entry) => entry is not null && SecretKey.IsEncrypted(entry.Value.Span);
 
     /// <summary>Decrypts the entries in place.</summary>
@@ -205,17 +261,19 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         if (Keys.Count == 0 && Offline is not null)
             return Offline.CheckRead(unreadable.Key);
         uint id = SecretKey.IdOf(unreadable.Value.Span);
-        bool isKnownElsewhere = Keys.All(key => key.Id != id) && others().Any(other => other.Key == id);
+        bool isKnownElsewhere = keys().All(key => key.Id != id) && others().Any(other => other.Key == id);
         return (isKnownElsewhere ? ErrorCode.StorageUnavailable : ErrorCode.Internal,
-            $"The secret value of {unreadable.Key} cannot be decrypted. This server lacks the key that encrypted it, or the value was altered.");
+            $"The secret value of {unreadable.Key} cannot be decrypted. This server lacks the key that encrypted it, or the value was altered. "
+            + (Options?.Configured?.Problem is null ? "Check Coordinator:Secrets:KeyFile." : "The file in Coordinator:Secrets:KeyFile cannot be used."));
     }
 
     private bool TryReveal(ConfigEntry? entry)
     {
+        entry?.Secret = IsMarked(entry);
         if (!IsEncrypted(entry))
             return true;
         uint id = SecretKey.IdOf(entry!.Value.Span);
-        if (Keys.FirstOrDefault(key => key.Id == id)?.Decrypt(entry.Key, entry.Value.Span) is not { } value)
+        if (keys().FirstOrDefault(key => key.Id == id)?.Decrypt(entry.Key, entry.Value.Span) is not { } value)
             return false;
         entry.Value = UnsafeByteOperations.UnsafeWrap(value);
         return true;

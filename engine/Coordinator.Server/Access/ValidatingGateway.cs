@@ -30,6 +30,7 @@ internal sealed class ValidatingGateway(
     WatchQuotaEnforcer? watches = null)
 {
     private readonly SecretValueProtector _secrets = SecretValueProtector.Of(options, gateways);
+    private bool _hasLoggedPlaintext;
 
     /// <summary>The number of Raft groups.</summary>
     public int Groups => gateways.Count;
@@ -46,7 +47,10 @@ internal sealed class ValidatingGateway(
     public bool IsSecret(ConfigEntry entry) => _secrets.IsSecret(entry);
 
     /// <summary>Returns whether a key is under a secret prefix, even if no encryption key is configured.</summary>
-    public bool HasSecretPrefix(string key) => options.SecretPrefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+    public bool HasSecretPrefix(string key) => _secrets.HasPrefix(key);
+
+    /// <inheritdoc cref="SecretValueProtector.IsDeclared"/>
+    public bool IsDeclaredSecret(string key) => _secrets.IsDeclared(key);
 
     /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
     public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
@@ -80,7 +84,36 @@ internal sealed class ValidatingGateway(
         command.SecretPrefixes = _secrets.PrefixesFor(command);
         return RequestMetrics.MeasureAsync(
             begunAt ?? RequestMetrics.Begin(), command.OperationCase,
-            ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned), response => response.Result.Error);
+            options.Secrets.Pending is { } pending && DependsOn(pending, command)
+                ? RefreshAndExecuteAsync(pending, requestedGroup, command, caller, isCounted, abandoned)
+                : ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned),
+            response => response.Result.Error);
+    }
+
+    private bool DependsOn(ConfiguredSecretOptions pending, Command command) => SecretValueProtector.Affects(command, options.Secrets.DeclaredPrefixes)
+        || SecretValueProtector.Affects(command, pending.CheckedPrefixes) || RolloutRecordSanitizer.AreIn(command);
+
+    /// <summary>Executes a write after determining whether the configured options already apply to it.</summary>
+    private async Task<CommandAnswer> RefreshAndExecuteAsync(
+        ConfiguredSecretOptions pending, int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned)
+    {
+        if (CommandRules.CheckFromClient(command) is null && GroupRules.Route(command, requestedGroup, Groups) is { Refusal: null } route
+            && await pending.RefreshAsync(gateways[route.Group], abandoned) is { } failed)
+        {
+            return new CommandAnswer { Result = new CommandResult { Error = failed.Error }, Message = failed.Message };
+        }
+        command.SecretPrefixes = _secrets.PrefixesFor(command);
+        return await ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned);
+    }
+
+    private CommandAnswer WarnOfPlaintext(Command proposed, CommandAnswer response)
+    {
+        if (_secrets.FindUnencrypted(proposed, response.Result) is not { } key)
+            return response;
+        string remedy = options.Offline is null ? options.Secrets.Remedy : "To encrypt it, write it again with --key-file.";
+        if (!Interlocked.Exchange(ref _hasLoggedPlaintext, true))
+            logger.SecretNotEncrypted(key, remedy);
+        return new CommandAnswer(response) { SecretWarning = $"The secret {key} is stored unencrypted. {remedy}" };
     }
 
     /// <inheritdoc cref="ExecuteAsync"/>
@@ -112,16 +145,18 @@ internal sealed class ValidatingGateway(
                     if (command.AuditAction == AuditAction.DropRollout && _secrets.Check(proposed) is { } problem)
                         throw Client.CoordinatorExceptionFactory.Of(problem.Code, problem.Message);
                 }
+                if (command.CompactConfig is { Key: { Length: > 0 } erased })
+                    await RolloutSecretEraser.EraseKeyAsync(group, Groups, erased, caller, _secrets, abandoned);
                 proposed = _secrets.Protect(proposed);
-                CommandAnswer response = options.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
-                    ? await SettingsWriteValidator.ExecuteAsync(this, group, options.CheckedPrefixes, command, proposed, caller, abandoned)
+                CommandAnswer response = options.Secrets.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
+                    ? await SettingsWriteValidator.ExecuteAsync(this, group, options.Secrets.CheckedPrefixes, command, proposed, caller, abandoned)
                     : await group.ExecuteAsync(proposed, abandoned);
                 rejections?.Note(caller, command.OperationCase, response.Result.Error);
                 if (response.Result.Quota is { } quota)
                     RequestMetrics.RejectedByQuota(QuotaJsonMapper.NameOf(quota.Kind));
                 if (response.Result.Error == ErrorCode.PermissionDenied)
                     return new CommandAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, command) };
-                return _secrets.Reveal(response);
+                return _secrets.Reveal(WarnOfPlaintext(proposed, response));
             },
             (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },
             e =>
@@ -149,6 +184,11 @@ internal sealed class ValidatingGateway(
                 rejections?.Note(caller, query.QueryCase, response.Error);
             if (response.Error == ErrorCode.PermissionDenied)
                 return new QueryAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, query) };
+            if (response.Error == ErrorCode.Ok && query.ListConfig is { CountOnly: true } count)
+                return new QueryAnswer(response) { SecretPrefixes = _secrets.PrefixesAround(count.Prefix) };
+            // The query is valid, so only a server of an earlier version rejects it as invalid.
+            if (response.Error == ErrorCode.InvalidRequest && query.ListConfigHistory is not null && options.Offline is null)
+                return new QueryAnswer(response) { Message = "A server that runs an earlier version cannot list this history. Upgrade all servers." };
             return _secrets.Reveal(response, showsSecrets);
         },
         (code, message) => new QueryAnswer { Error = code, Message = message },

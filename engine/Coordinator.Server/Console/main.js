@@ -15,6 +15,7 @@ import { configView } from './views/config.js';
 import { findView } from './views/find.js';
 import { groupView } from './views/group.js';
 import { heldView } from './views/held.js';
+import { historyView } from './views/history.js';
 import { holdingView } from './views/holding.js';
 import { jobView } from './views/job.js';
 import { jobsView } from './views/jobs.js';
@@ -41,6 +42,7 @@ const views = {
   config: () => configView,
   releases: () => rolloutsView,
   key: () => keyView,
+  history: () => historyView,
   log: () => logView,
   group: () => groupView,
   find: () => findView,

@@ -82,7 +82,8 @@ internal sealed class OrleansHost : SiloHost
 
     public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
     {
-        _host.Services.GetRequiredService<LocalSiloCapabilityReporter>().SecretKey = SecretKey.IdOfFirst(keys);
+        uint id = SecretKey.IdOfFirst(keys);
+        _host.Services.GetRequiredService<LocalSiloCapabilityReporter>().SecretKey = () => id;
         _host.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.SecretKeys = keys;
     }
 
@@ -243,12 +244,7 @@ internal sealed class OrleansHost : SiloHost
         // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
         builder.Services.AddSingleton<IHostLifetime, NoOpHostLifetime>();
         // These options apply to clients that connect through the Orleans cluster.
-        builder.Services.Configure<HttpInterfaceOptions>(clients =>
-        {
-            clients.SecretKeys = options.Interfaces.SecretKeys;
-            clients.SecretPrefixes = options.Interfaces.SecretPrefixes;
-            clients.CheckedPrefixes = options.Interfaces.CheckedPrefixes;
-        });
+        builder.Services.Configure<HttpInterfaceOptions>(clients => clients.Secrets = options.Interfaces.Secrets.Copy());
         builder.Services.AddSingleton<OrleansFatalErrorHandler>();
         builder.Services.AddSingleton<IFatalErrorHandler>(services => services.GetRequiredService<OrleansFatalErrorHandler>());
         builder.UseOrleans(silo =>

@@ -4,6 +4,7 @@ using Coordinator.Server.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Options;
 
 namespace Coordinator.Silo.Http;
@@ -53,7 +54,8 @@ public static class CoordinatorHttp
         services.AddSingleton(provider => new WatchQuotaEnforcer(provider.GetService<TimeProvider>()));
         services.AddSingleton(provider => new RequestRateLimiter(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.RequestsPerSecondMax));
         services.AddSingleton(provider => new LongRunningRequestLimiter(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.ConnectionsMax));
-        return services.AddOptions<HttpInterfaceOptions>();
+        return services.AddOptions<HttpInterfaceOptions>()
+            .PostConfigure<IServiceProvider>((options, provider) => options.Secrets.Bind(provider.GetService<IConfiguration>()));
     }
 
     /// <summary>

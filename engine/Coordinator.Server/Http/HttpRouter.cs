@@ -23,7 +23,8 @@ internal sealed class HttpRouter(
         .. new PastGrantEndpoints(gateway).Routes,
         .. new JobEndpoints(gateway, options).Routes,
         .. new PartitionEndpoints(gateway).Routes,
-        .. new ConfigEndpoints(gateway, options, streams).Routes,
+        .. new ConfigEndpoints(gateway, streams).Routes,
+        .. new ConfigHistoryEndpoints(gateway, options).Routes,
         .. new TransactionEndpoints(gateway).Routes,
         .. new RolloutEndpoints(gateway, options).Routes,
         .. new AccessEndpoints(gateway).Routes,
@@ -32,7 +33,7 @@ internal sealed class HttpRouter(
         .. new GroupAdminEndpoints(gateway, options).Routes,
         .. new SnapshotEndpoints(gateway, snapshots).Routes,
         .. new SummaryEndpoints(gateway).Routes,
-        .. new StatusEndpoints(gateway).Routes,
+        .. new StatusEndpoints(gateway, new UnencryptedSecretCounter(gateway.Gateways, options.Secrets)).Routes,
         .. MetricsEndpoints.Routes,
     ]);
 

@@ -14,5 +14,9 @@ namespace Coordinator.Server.Orleans;
 internal sealed class EncryptionKeyIdInitializer(LocalSiloCapabilityReporter limits, IOptions<HttpInterfaceOptions> options)
     : ILifecycleParticipant<ISiloLifecycle>
 {
-    public void Participate(ISiloLifecycle lifecycle) => limits.SecretKey = SecretKey.IdOfFirst(options.Value.SecretKeys);
+    public void Participate(ISiloLifecycle lifecycle)
+    {
+        uint inCode = SecretKey.IdOfFirst(options.Value.SecretKeys);
+        limits.SecretKey = () => inCode != 0 ? inCode : options.Value.Secrets.ConfiguredKeyId;
+    }
 }

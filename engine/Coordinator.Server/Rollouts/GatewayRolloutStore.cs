@@ -11,6 +11,9 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
 {
     private bool _hasFoundInstances;
 
+    /// <summary>Whether the requests are charged to the caller's rate limit.</summary>
+    public bool IsCounted { get; init; } = true;
+
     public string Name => caller.Identity.Name.Length > 0 ? caller.Identity.Name : caller.Address;
 
     public Task<int> CountGroupsAsync(CancellationToken cancellationToken) => Task.FromResult(gateway.Groups);
@@ -20,18 +23,22 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
     public async Task<ConfigEntry?> GetAtAsync(string key, long revision, CancellationToken cancellationToken)
     {
         Query query = new() { GetConfig = new GetConfig { Key = key, Revision = revision } };
-        QueryAnswer response = await gateway.QueryAsync(null, query, caller, cancellationToken);
+        QueryAnswer response = await gateway.QueryAsync(null, query, caller, cancellationToken, isCounted: IsCounted);
         return response.Error == ErrorCode.KeyNotFound ? null : ConfigEntry.Of(Checked(response).Entries[0], response.Position);
     }
 
-    public async Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken) =>
+        (await SnapshotAsync(prefix, revision: 0, cancellationToken)).Entries;
+
+    /// <summary>Reads the retained values at a revision, or the current values if the revision is 0.</summary>
+    public async Task<ConfigSnapshot> SnapshotAsync(string prefix, long revision, CancellationToken cancellationToken)
     {
         List<ConfigEntry> entries = [];
-        ListConfig list = new() { Prefix = prefix, Limit = Limits.PageItemsMax };
+        ListConfig list = new() { Prefix = prefix, Limit = Limits.PageItemsMax, Revision = revision, History = revision != 0, SkipLost = revision != 0 };
         QueryAnswer page;
         do
         {
-            page = Checked(await gateway.QueryAsync(null, new Query { ListConfig = list.Clone() }, caller, cancellationToken));
+            page = Checked(await gateway.QueryAsync(null, new Query { ListConfig = list.Clone() }, caller, cancellationToken, isCounted: IsCounted));
             entries.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)));
             if (list.Revision == 0)
                 list.Revision = page.Position?.Revision ?? 0;
@@ -39,7 +46,7 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
                 list.AfterKey = page.Entries[^1].Key;
         }
         while (page.More && page.Entries.Count > 0);
-        return entries;
+        return new ConfigSnapshot(list.Revision, entries) { Lost = page.Lost };
     }
 
     public async Task<long?> ExecuteAsync(
@@ -47,8 +54,9 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
     {
         Transaction transaction = new() { Compares = { checks.Select(check => check.Compare) }, Then = { steps.Select(step => step.Operation) } };
         CommandAnswer response = await gateway.ExecuteAsync(
-            null, new Command { Transaction = transaction, ValidationBasis = validation?.Basis }, caller, cancellationToken);
+            null, new Command { Transaction = transaction, ValidationBasis = validation?.Basis }, caller, cancellationToken, IsCounted);
         validation?.AddWarning(response.ValidationWarning);
+        validation?.AddWarning(response.SecretWarning);
         return response.Result.Error != ErrorCode.Ok
             ? throw CoordinatorExceptionFactory.Of(response.Result.Error, response.Message, quota: response.Result.Quota)
             : response.Result.Outcome == Outcome.DoneElse ? null
@@ -68,7 +76,7 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
     private async Task<InstanceReports> FindInstancesAsync(int group, FindInstances find, CancellationToken cancellationToken)
     {
         // One request polls many times, but is charged to the caller's rate limit only for the first poll.
-        bool isCounted = !_hasFoundInstances;
+        bool isCounted = IsCounted && !_hasFoundInstances;
         _hasFoundInstances = true;
         return CoordinatorConfiguration.ReportsOf(
             await gateway.AdministerAsync(new ClusterRequest { Group = group, FindInstances = find }, caller, cancellationToken, isCounted));

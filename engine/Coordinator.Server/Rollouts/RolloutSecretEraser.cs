@@ -2,6 +2,7 @@ using Coordinator.Client;
 using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Replica.State;
 using Coordinator.Server.Access;
 
 namespace Coordinator.Server.Rollouts;
@@ -13,7 +14,40 @@ namespace Coordinator.Server.Rollouts;
 internal static class RolloutSecretEraser
 {
     /// <summary>Returns false if the group is unavailable or a record changed concurrently.</summary>
-    public static async Task<bool> TryEraseAsync(GroupGateway group, string folder, SecretValueProtector secrets, CancellationToken stopping)
+    public static Task<bool> TryEraseAsync(GroupGateway group, string folder, SecretValueProtector secrets, CancellationToken stopping) =>
+        TryRewriteAsync(group, folder, secrets, entry => RewriteOf(entry, secrets.HasPrefix, secrets.IsSecret(entry.Key)), stopping);
+
+    /// <summary>
+    /// Removes a key's values from the records before its history is erased. The method does nothing if the group is
+    /// going to reject the erasure.
+    /// </summary>
+    /// <exception cref="CoordinatorException">A record might still contain a value.</exception>
+    public static async Task EraseKeyAsync(GroupGateway group, int groups, string key, Caller caller, SecretValueProtector secrets, CancellationToken abandoned)
+    {
+        // This query requires the same permission as the erasure.
+        QueryAnswer state = await group.QueryAsync(new Query { Identity = caller.Identity, InspectSecrets = new InspectSecrets() }, abandoned);
+        if (state.Error is not (ErrorCode.Ok or ErrorCode.InvalidRequest or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated))
+            throw CoordinatorExceptionFactory.Of(state.Error, state.Message);
+        if (state.FeatureLevel >= FeatureLevels.HistoryErasure
+            && !await TryRewriteAsync(group, ReleaseNames.FolderOfGroup(group.Group, groups), secrets, Rewrite, abandoned))
+        {
+            throw CoordinatorExceptionFactory.Of(
+                ErrorCode.ConditionFailed, $"The history of {key} was not erased, because the record of a rollout could not be rewritten. Try again.");
+        }
+
+        Transaction? Rewrite(Contracts.ConfigEntry entry)
+        {
+            if (!key.StartsWith(ReleaseNames.SettingsOf(entry.Key).Split('~')[0], StringComparison.Ordinal))
+                return null;
+            QueryAnswer revealed = secrets.Reveal(new QueryAnswer { Entries = { entry } });
+            return revealed.Error == ErrorCode.Ok
+                ? RewriteOf(revealed.Entries[0], changed => changed == key, encrypts: false)
+                : throw CoordinatorExceptionFactory.Of(revealed.Error, revealed.Message);
+        }
+    }
+
+    private static async Task<bool> TryRewriteAsync(
+        GroupGateway group, string folder, SecretValueProtector secrets, Func<Contracts.ConfigEntry, Transaction?> rewriteOf, CancellationToken stopping)
     {
         Identity identity = FailedRolloutCanceler.Cluster.Identity;
         QueryAnswer? page = null;
@@ -21,7 +55,7 @@ internal static class RolloutSecretEraser
         {
             ListConfig list = new() { Prefix = folder, AfterKey = page?.Entries[^1].Key ?? "", Limit = Limits.PageItemsMax };
             page = await group.QueryAsync(new Query { Identity = identity, ListConfig = list }, stopping);
-            foreach (Transaction rewrite in page.Entries.Select(entry => RewriteOf(entry, secrets)).OfType<Transaction>())
+            foreach (Transaction rewrite in page.Entries.Select(rewriteOf).OfType<Transaction>())
             {
                 // Like drafts, this write changes no setting and is left out of the audit log.
                 Command command = new() { Identity = identity, AuditAction = AuditAction.DraftRollout, Transaction = rewrite };
@@ -33,13 +67,13 @@ internal static class RolloutSecretEraser
         return page.Error == ErrorCode.Ok;
     }
 
-    private static Transaction? RewriteOf(Contracts.ConfigEntry entry, SecretValueProtector secrets)
+    private static Transaction? RewriteOf(Contracts.ConfigEntry entry, Func<string, bool> isSecret, bool encrypts)
     {
         // An encrypted record cannot be parsed, and needs no change.
         if (StoredRollout.Read(entry.Key, entry.Value.Span) is not { State: not RolloutState.Checking } stored)
             return null;
         // Canaries need the new values of an active rollout, which can therefore only be encrypted.
-        bool needsNewValues = stored.State == RolloutState.Out && !secrets.IsSecret(entry.Key);
+        bool needsNewValues = stored.State == RolloutState.Out && !encrypts;
         if (!stored.Changes.Any(change => IsSecret(change) && (change.Before is not null || (change.After is not null && !needsNewValues))))
             return null;
         StoredRollout erased = RolloutRecordSanitizer.WithoutSecrets(stored, IsSecret) with
@@ -52,6 +86,6 @@ internal static class RolloutSecretEraser
             Then = { Step.Put(entry.Key, erased.ToBytes(), entry.ContentType).Operation },
         };
 
-        bool IsSecret(RolloutSettingChange change) => secrets.HasPrefix(change.Key);
+        bool IsSecret(RolloutSettingChange change) => isSecret(change.Key);
     }
 }

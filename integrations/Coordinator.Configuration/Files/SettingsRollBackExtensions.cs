@@ -23,16 +23,22 @@ public static class SettingsRollBackExtensions
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The revision after the rollback.</returns>
     /// <exception cref="RevisionCompactedException">The revision is no longer retained.</exception>
-    public static async Task<long> RollBackSettingsAsync(
-        this CoordinatorConfiguration configuration, string prefix, long revision, CancellationToken cancellationToken = default)
+    public static Task<long> RollBackSettingsAsync(
+        this CoordinatorConfiguration configuration, string prefix, long revision, CancellationToken cancellationToken = default) =>
+        RollBackAsync(configuration, prefix, revision, skipsLost: false, cancellationToken);
+
+    internal static async Task<long> RollBackAsync(
+        CoordinatorConfiguration configuration, string prefix, long revision, bool skipsLost, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(configuration);
         prefix = SettingPath.ToPrefix(prefix);
         // Read the state at the target revision before rolling back, because the rollback's own write may cause that
         // revision to be compacted.
         ConfigSnapshot then = await configuration
-            .SnapshotAsync(prefix, new ReadOptions { Revision = revision }, cancellationToken).ConfigureAwait(false);
-        long made = await configuration.RollBackAsync(prefix, revision, cancellationToken).ConfigureAwait(false);
+            .SnapshotAsync(prefix, new ReadOptions { Revision = revision, SkipsLost = skipsLost }, cancellationToken).ConfigureAwait(false);
+        long made = then.Lost.Count > 0
+            ? await configuration.RollBackRetainedAsync(prefix, revision, cancellationToken).ConfigureAwait(false)
+            : await configuration.RollBackAsync(prefix, revision, cancellationToken).ConfigureAwait(false);
         // Restore the precedence of keys in two steps. Rewrite on/off values before conditions, so that a disabled
         // feature is never briefly enabled.
         made = await WriteAgainAsync(configuration, prefix, now => CountedThen(then.Entries, now, prefix), made, cancellationToken).ConfigureAwait(false);

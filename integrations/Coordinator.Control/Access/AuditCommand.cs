@@ -59,11 +59,11 @@ internal static class AuditCommand
             // JSON output stays complete, so that a script can verify the hash chain.
             if (!parsed.GetValue(partitions) && !CommandOutputWriter.IsJson(parsed) && changes.RemoveAll(IsPartitionRecord) is > 0 and var hidden)
                 await Console.Error.WriteLineAsync($"coordctl: changes of partition records are hidden ({hidden}). Use --partitions to show them.");
-            Write(parsed, changes, ["group", "number", "time", "who", "from", "action", "name", "version"], change =>
+            Write(parsed, changes, ["group", "record", "time", "who", "from", "action", "name", "version", "revision"], change =>
             [
                 Text(change, "group"), Text(change, "number"), HumanTimeFormat.OfJson(change["at"]),
                 string.Join(", ", new[] { Text(change, "caller"), Text(change, "sessionMetadata") }.Where(who => who.Length > 0)),
-                Text(change, "address"), Text(change, "action"), Text(change, "name"), VersionsOf(change),
+                Text(change, "address"), Text(change, "action"), Text(change, "name"), VersionsOf(change), Text(change, "revision"),
             ]);
             return ExitCode.Done;
         });

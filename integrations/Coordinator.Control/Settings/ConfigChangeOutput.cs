@@ -7,14 +7,23 @@ namespace Coordinator.Control;
 internal sealed record ConfigChangeOutput(
     ConfigChangeKind Kind, string Key, ConfigEntryOutput? Before, ConfigEntryOutput? Now, long? Revision, DateTimeOffset? At = null)
 {
+    public const string NotRetained = "(no longer retained)";
+
+    public string? Author { get; init; }
+
+    /// <summary>True if the history no longer has the value that the change wrote, and otherwise null.</summary>
+    public bool? Lost { get; init; }
+
     public static ConfigChangeOutput Of(ConfigChange change, ConfigUpdate update) => new(
         change.Kind, change.Key, change.Previous is { } before
             ? ConfigEntryOutput.Of(before)
             : null, change.Entry is { } now ? ConfigEntryOutput.Of(now) : null, update.Revision, update.At);
 
-    public void Write(ParseResult parsed)
+    public void Write(ParseResult parsed) => SecretMask.ForOutput(parsed).Apply(this).Write(CommandOutputWriter.IsJson(parsed));
+
+    private void Write(bool isJson)
     {
-        if (CommandOutputWriter.IsJson(parsed))
+        if (isJson)
         {
             CommandOutputWriter.WriteJson(this);
             return;
@@ -26,6 +35,17 @@ internal sealed record ConfigChangeOutput(
             WriteLine('+', $"{at}{Key}", Now.Listed);
         else if (Before is null)
             WriteLine('-', $"{at}{Key}", null);
+    }
+
+    /// <summary>Prints the keys that a diff cannot compare and a rollback cannot restore.</summary>
+    public static void WriteLost(TextWriter output, IEnumerable<Contracts.LostKeys> keys, bool isJson)
+    {
+        foreach (Contracts.LostKeys lost in keys)
+        {
+            output.WriteLine(isJson
+                ? CommandOutputWriter.ToJson(new { Kind = "Lost", Key = lost.Name, lost.IsPrefix }).ToJsonString()
+                : CommandOutputWriter.Printable($"? {lost.Name}{(lost.IsPrefix ? "*" : "")} {NotRetained}"));
+        }
     }
 
     /// <summary>Prints one line of a diff.</summary>

@@ -34,8 +34,8 @@ internal static class ConfigCommands
 
     public static Command Build() => new("config", "Reads, changes, watches, compares, rolls back, imports, exports and rolls out settings.")
     {
-        Get(), Put(), Remove(), List(), ConfigHistoryCommands.Watch(), ConfigHistoryCommands.History(), ConfigHistoryCommands.Diff(),
-        ConfigHistoryCommands.RollBack(),
+        Get(), Put(), Remove(), List(), ConfigHistoryCommands.Watch(), ChangeListCommand.Build(), ConfigHistoryCommands.Diff(),
+        ConfigHistoryCommands.RollBack(), EraseHistoryCommand.Build(), SecretMask.Option,
         RetentionCommand.Build(), ImportExportCommands.Import(), ImportExportCommands.Export(),
         RolloutCommands.RollOut("rollout"), RolloutCommands.Publish(), RolloutCommands.Drop(), RolloutCommands.List("rollouts"),
         RolloutCommands.Instances(), RolloutCommands.RollOut("release", isHidden: true), RolloutCommands.List("releases", isHidden: true),
@@ -209,11 +209,12 @@ internal static class ConfigCommands
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<ConfigEntryOutput> entries = [];
+            SecretMask mask = SecretMask.ForOutput(parsed);
             long? revision = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), cancelled);
             await foreach (ConfigEntry entry in client.Configuration.ListAsync(
                 parsed.GetRequiredValue(prefix), new ReadOptions { Revision = revision }, cancelled))
             {
-                entries.Add(ConfigEntryOutput.Of(entry));
+                entries.Add(mask.Apply(ConfigEntryOutput.Of(entry)));
             }
             if (CommandOutputWriter.IsJson(parsed))
             {

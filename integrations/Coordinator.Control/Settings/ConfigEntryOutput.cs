@@ -13,12 +13,21 @@ internal sealed record ConfigEntryOutput(
 {
     private const int MaxCharacters = 100;
 
-    /// <summary>The value to show in a listing, shortened or hidden.</summary>
-    [JsonIgnore]
-    public string Listed => SecretSettingDetector.Holds(Key, Value) ? SecretSettingDetector.Hidden : Short;
+    /// <summary>True if a <see cref="SecretMask"/> removed the value, and otherwise null.</summary>
+    public bool? Hidden { get; init; }
 
     [JsonIgnore]
-    public string Short => Shorten(Value ?? (ValueBase64 is null ? "(encrypted)" : $"({Convert.FromBase64String(ValueBase64).Length} bytes)"));
+    public bool IsSecret { get; init; }
+
+    /// <summary>The value as text, even if it is UTF-16, or null.</summary>
+    [JsonIgnore]
+    public string? Text => Value ?? (ValueBase64 is null ? null : TextDecoder.Decode(Convert.FromBase64String(ValueBase64)));
+
+    /// <summary>The value to show in a listing.</summary>
+    [JsonIgnore]
+    public string Listed => Hidden is true
+        ? SecretSettingDetector.Hidden
+        : Shorten(Value ?? (ValueBase64 is null ? "(encrypted)" : $"({Convert.FromBase64String(ValueBase64).Length} bytes)"));
 
     public static ConfigEntryOutput Of(ConfigEntry entry)
     {
@@ -26,7 +35,10 @@ internal sealed record ConfigEntryOutput(
         bool isBinary = text is null && !SecretKey.IsEncrypted(entry.Value.Span);
         return new ConfigEntryOutput(
             entry.Key, text, isBinary ? Convert.ToBase64String(entry.Value.Span) : null, entry.ContentType, entry.Version, entry.CreateRevision,
-            entry.ModifyRevision, entry.ModifiedAt, entry.SessionId);
+            entry.ModifyRevision, entry.ModifiedAt, entry.SessionId)
+        {
+            IsSecret = entry.IsSecret,
+        };
     }
 
     public static string Shorten(string value) => value.Length > MaxCharacters ? string.Concat(value.AsSpan(0, MaxCharacters), "…") : value;

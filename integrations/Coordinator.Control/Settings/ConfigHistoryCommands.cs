@@ -1,15 +1,12 @@
 using System.CommandLine;
-using System.Globalization;
 using Coordinator.Client;
-using Coordinator.Client.Machine;
+using Coordinator.Client.Rollouts;
 
 namespace Coordinator.Control;
 
-/// <summary>The commands for the history of settings: "config watch", "history", "diff" and "rollback".</summary>
+/// <summary>The commands for the history of settings: "config watch", "diff" and "rollback".</summary>
 internal static class ConfigHistoryCommands
 {
-    private const int MaxTries = 8;
-
     public static Command Watch()
     {
         Argument<string> prefix = new("prefix")
@@ -40,50 +37,6 @@ internal static class ConfigHistoryCommands
         return watch;
     }
 
-    public static Command History()
-    {
-        Argument<string> key = new("key") { CompletionSources = { NameCompletionProvider.Keys } };
-        Option<ParsedTime?> at = TimeOptionFactory.Create("--at", "Shows only the value at this time."),
-            since = TimeOptionFactory.Create("--since", "Shows only changes since this time.");
-        Command history = new("history", "Shows a key's retained history, oldest first. Exits with code 1 if there is none.") { key, at, since };
-        history.SetAction(async (parsed, cancelled) =>
-        {
-            await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            List<ConfigChangeOutput> changes = await ReadAsync(client.Configuration, parsed.GetRequiredValue(key), cancelled);
-            // Read the archive last, so that a change that moves there in the meantime is not missed.
-            List<ConfigChangeOutput> archived = await ReadArchivedAsync(client.Configuration, parsed.GetRequiredValue(key), cancelled);
-            changes = [.. archived.Concat(changes).DistinctBy(change => change.Revision).OrderBy(change => change.Revision)];
-            if (TimeOptionFactory.Read(parsed, at) is { } then)
-            {
-                long revision = await client.Configuration.FindRevisionAsync(then, parsed.GetRequiredValue(key), cancelled);
-                // This read fails with the reason if the value of that time was discarded.
-                await client.Configuration.GetAsync(parsed.GetRequiredValue(key), new ReadOptions { Revision = revision }, cancelled);
-                changes = [.. changes.Where(change => change.Revision <= revision).TakeLast(1)];
-            }
-            if (TimeOptionFactory.Read(parsed, since) is { } from)
-                changes.RemoveAll(change => change.At is null || change.At < from);
-            if (CommandOutputWriter.IsJson(parsed))
-            {
-                changes.ForEach(CommandOutputWriter.WriteJson);
-            }
-            else if (changes.Count > 0)
-            {
-                CommandOutputWriter.WriteTable(["time", "revision", "version", "value"], changes.Select(change => (IReadOnlyList<string>)
-                [
-                    change.At is { } time ? HumanTimeFormat.Format(time) : "", Number(change.Revision), Number(change.Now?.Version),
-                    change.Now?.Short ?? "(deleted)", ]));
-            }
-            else
-            {
-                await Console.Error.WriteLineAsync(
-                    $"coordctl: no value or change of key {parsed.GetValue(key)} was found "
-                    + $"{((parsed.GetValue(at) ?? parsed.GetValue(since)) is null ? "in the retained history" : "for that time")}.");
-            }
-            return changes.Count > 0 ? ExitCode.Done : ExitCode.No;
-        });
-        return history;
-    }
-
     public static Command Diff()
     {
         Argument<string> prefix = new("prefix")
@@ -99,23 +52,26 @@ internal static class ConfigHistoryCommands
         diff.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            async Task<Dictionary<string, ConfigEntry>> ReadAsync(long? revision) =>
-                (await KeyFolderOperations.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), revision, cancelled))
-                    .Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
+            Task<ConfigSnapshot> ReadAsync(long? revision) =>
+                KeyFolderOperations.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), revision, cancelled);
             long from = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), parsed.GetValue(before), at, cancelled);
-            Dictionary<string, ConfigEntry> old = await ReadAsync(from), now = await ReadAsync(parsed.GetValue(after));
+            ConfigSnapshot earlier = await ReadAsync(from), later = await ReadAsync(parsed.GetValue(after));
+            Dictionary<string, ConfigEntry> old = earlier.Entries.ToDictionary(entry => entry.Key), now = later.Entries.ToDictionary(entry => entry.Key);
+            Func<string, bool> wasLost = earlier.CreateLossTest(), isLost = later.CreateLossTest();
             ConfigChangeOutput[] changes =
             [
                 .. old.Keys.Union(now.Keys).Order(StringComparer.Ordinal)
                     .Select(key => (Key: key, Old: old.GetValueOrDefault(key), New: now.GetValueOrDefault(key)))
                     .Where(pair => pair.Old?.ModifyRevision != pair.New?.ModifyRevision)
+                    .Where(pair => !(pair.Old is null && wasLost(pair.Key)) && !(pair.New is null && isLost(pair.Key)))
                     .Select(pair => new ConfigChangeOutput(
                         pair.New is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put, pair.Key, pair.Old is { } was ? ConfigEntryOutput.Of(was) : null,
                         pair.New is { } isNow ? ConfigEntryOutput.Of(isNow) : null, pair.New?.ModifyRevision, pair.New?.ModifiedAt)),
             ];
             foreach (ConfigChangeOutput change in changes)
                 change.Write(parsed);
-            return changes.Length > 0 ? ExitCode.Done : ExitCode.No;
+            ConfigChangeOutput.WriteLost(Console.Out, earlier.Lost.Union(later.Lost), CommandOutputWriter.IsJson(parsed));
+            return changes.Length + earlier.Lost.Count + later.Lost.Count > 0 ? ExitCode.Done : ExitCode.No;
         });
         return diff;
     }
@@ -130,27 +86,30 @@ internal static class ConfigHistoryCommands
         Argument<long?> revision = new("revision") { Description = "The revision to restore. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
         Option<ParsedTime?> at = TimeOptionFactory.Create("--at", "Restores the revision that was current at this time.");
         Option<bool> dryRun = new("--dry-run") { Description = "Shows the changes without applying them." };
+        Option<bool> skipLost = new("--skip-lost") { Description = "Leaves a key unchanged if its old value is no longer retained." };
         Option<bool> yes = new("--yes", "-y") { Description = "Does not ask for confirmation on a terminal." };
         Command rollBack = new("rollback", "Restores the keys under a prefix to their values at a revision or time, as one new revision.")
         {
-            prefix, revision, at, dryRun, yes,
+            prefix, revision, at, dryRun, skipLost, yes,
         };
         rollBack.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             long then = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), parsed.GetValue(revision), at, cancelled);
-            ConfigChangeOutput[] changes = await RollbackPreviewer.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled);
-            if (parsed.GetValue(dryRun))
+            RollbackPlan plan = await RollbackPreviewer.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled);
+            ConfigChangeOutput[] changes = RollbackPreviewer.ChangesOf(plan);
+            RollbackPreviewer.Write(parsed, plan, parsed.GetValue(dryRun));
+            if (plan.Lost.Count > 0 && !parsed.GetValue(skipLost))
             {
-                if (CommandOutputWriter.IsJson(parsed))
-                    Array.ForEach(changes, CommandOutputWriter.WriteJson);
-                else
-                    RollbackPreviewer.Write(Console.Out, changes);
-                return ExitCode.Done;
+                await Console.Error.WriteLineAsync(
+                    $"coordctl: nothing was rolled back, because the history no longer has some values of revision {then}. "
+                    + "To leave those keys unchanged and restore the others, add --skip-lost.");
+                return ExitCode.No;
             }
-            // Standard output contains only the revision, which scripts parse.
-            if (changes.Length > 0)
-                RollbackPreviewer.Write(Console.Error, changes);
+            if (changes.Length > 0 && !GlobalOptions.IsOffline(parsed))
+                await RollbackPreviewer.WarnOfInvalidValuesAsync(client, parsed.GetRequiredValue(prefix), plan, cancelled);
+            if (parsed.GetValue(dryRun))
+                return ExitCode.Done;
             if (changes.Length > 0 && !parsed.GetValue(yes) && RollbackPreviewer.IsTerminal)
             {
                 if (!await RollbackPreviewer.ConfirmAsync(cancelled))
@@ -158,10 +117,12 @@ internal static class ConfigHistoryCommands
                     await Console.Error.WriteLineAsync("coordctl: nothing was rolled back.");
                     return ExitCode.No;
                 }
-                if (!(await RollbackPreviewer.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled)).SequenceEqual(changes))
+                plan = await RollbackPreviewer.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled);
+                if (!RollbackPreviewer.ChangesOf(plan).SequenceEqual(changes))
                     throw new ConditionFailedException("The keys changed after they were listed. Nothing was rolled back. Run the command again.");
             }
-            if (await KeyFolderOperations.RollBackAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled) is not { } made)
+            if (await KeyFolderOperations.RollBackAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, parsed.GetValue(skipLost), cancelled)
+                is not { } made)
             {
                 await Console.Error.WriteLineAsync(
                     $"coordctl: neither key {parsed.GetValue(prefix)} nor any key under {parsed.GetValue(prefix)}/ exists now or existed at that revision.");
@@ -185,70 +146,4 @@ internal static class ConfigHistoryCommands
         await Console.Error.WriteLineAsync($"coordctl: revision {found} was current at that time.");
         return found;
     }
-
-    private static async Task<List<ConfigChangeOutput>> ReadArchivedAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
-    {
-        List<ConfigChangeOutput> changes = [];
-        Contracts.QueryAnswer page;
-        do
-        {
-            Contracts.Query query = new() { GetConfig = new() { Key = key, ArchivedAfter = changes.LastOrDefault()?.Revision ?? 0 } };
-            page = await configuration.QueryAsync(query, GroupRoutingKey.Of(key), cancelled);
-            changes.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)).Select(entry => entry.Version == 0
-                ? new ConfigChangeOutput(ConfigChangeKind.Deleted, key, null, null, entry.ModifyRevision, entry.ModifiedAt)
-                : new ConfigChangeOutput(ConfigChangeKind.Put, key, null, ConfigEntryOutput.Of(entry), entry.ModifyRevision, entry.ModifiedAt)));
-        }
-        while (page.More);
-        return changes;
-    }
-
-    /// <summary>Reads the changes of a key that are in the watch buffer.</summary>
-    private static async Task<List<ConfigChangeOutput>> ReadAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
-    {
-        long now = await NowAsync(configuration, key, cancelled);
-        List<ConfigChangeOutput> changes = [];
-        long from = 1;
-        for (int tries = 0; ; tries++)
-        {
-            try
-            {
-                // Read the value at the oldest retained revision, then the changes after it.
-                if (from > 1 && await configuration.GetAsync(key, new ReadOptions { Revision = from - 1 }, cancelled) is { } oldest)
-                {
-                    changes.Add(
-                        new ConfigChangeOutput(ConfigChangeKind.Put, key, null, ConfigEntryOutput.Of(oldest), oldest.ModifyRevision, oldest.ModifiedAt));
-                    // Return early if the key has not changed since the oldest retained revision. A watch would take
-                    // longer to show that there are no changes.
-                    if ((await configuration.GetAsync(key, cancellationToken: cancelled))?.ModifyRevision == oldest.ModifyRevision)
-                        return changes;
-                }
-                // Only the current revision is retained, so a watch would block until the next write.
-                if (from > now)
-                    return changes;
-                await foreach (ConfigUpdate update in configuration.WatchAsync(key, new WatchOptions { FromRevision = from, ReportProgress = true }, cancelled))
-                {
-                    changes.AddRange(update.Changes.Select(change => ConfigChangeOutput.Of(change, update)));
-                    if (update.Revision >= now)
-                        return changes;
-                }
-            }
-            catch (RevisionCompactedException e) when (e.CompactedRevision >= from && tries <= MaxTries)
-            {
-                changes.Clear();
-                now = await NowAsync(configuration, key, cancelled);
-                // The history was compacted during the read, and concurrent writes keep advancing the oldest retained
-                // revision. Start at a later revision on each retry, because a later revision stays readable longer.
-                from = e.CompactedRevision + 1 + (tries == 0 ? 0 : Math.Max(0, now - e.CompactedRevision) >> (MaxTries - tries));
-            }
-        }
-    }
-
-    /// <summary>
-    /// Returns the current configuration revision of the key's Raft group. The revision is taken from the first
-    /// progress event of a watch.
-    /// </summary>
-    private static async Task<long> NowAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled) =>
-        (await configuration.WatchAsync(key, new WatchOptions { ReportProgress = true }, cancelled).FirstAsync(cancelled)).Revision;
-
-    private static string Number(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "";
 }

@@ -58,7 +58,7 @@ internal static class ImportExportCommands
                 result = await client.Configuration.ImportAsync(prefix, settings, options with { DryRun = false }, cancelled);
             await ActiveRolloutWarningPrinter.WarnOfFolderAsync(client, prefix, cancelled);
             await ValidationResultPrinter.WarnAsync(result.Check);
-            Write(parsed, result, isTrial, hidesValues: secrets is not null);
+            await WriteAsync(parsed, client, prefix, result, isTrial, hidesValues: secrets is not null, cancelled);
             ValidationResultPrinter.Summarize(parsed, result.Check);
             return ExitCode.Done;
         });
@@ -145,25 +145,35 @@ internal static class ImportExportCommands
     private static bool HasEmptySegment(Setting setting) =>
         setting is not { Path: "", IsJson: true } && SettingPath.Split(SettingPath.Of(setting.Path)).Contains("");
 
-    public static void Write(ParseResult parsed, ImportResult result, bool isTrial, bool hidesValues)
+    public static async Task WriteAsync(
+        ParseResult parsed, CoordinatorClient client, string prefix, ImportResult result, bool isTrial, bool hidesValues, CancellationToken cancelled)
     {
         if (CommandOutputWriter.IsJson(parsed))
         {
             CommandOutputWriter.WriteJson(new { result.Written, result.Deleted, result.Unchanged, result.Transactions });
             return;
         }
+        SecretMask mask = SecretMask.ForOutput(parsed);
+        hidesValues &= !parsed.GetValue(SecretMask.Option);
+        IEnumerable<string> secret = isTrial ? await ReadSecretPrefixesAsync(client, SettingPath.ToPrefix(prefix), cancelled) : [];
         foreach (SettingChange change in isTrial ? result.Changes : [])
         {
             if (change.Before is { } before)
-                ConfigChangeOutput.WriteLine('-', change.Key, hidesValues ? SecretSettingDetector.Hidden : ConfigEntryOutput.Of(before).Listed);
+                ConfigChangeOutput.WriteLine('-', change.Key, hidesValues ? SecretSettingDetector.Hidden : mask.Apply(ConfigEntryOutput.Of(before)).Listed);
             if (change.After is { } after)
             {
-                bool isHidden = hidesValues || SecretSettingDetector.Holds(change.Key, after.Value);
+                bool isHidden = hidesValues || mask.Hides(change.Key, after.Value, secret.Any(start => change.Key.StartsWith(start, StringComparison.Ordinal)));
                 ConfigChangeOutput.WriteLine('+', change.Key, isHidden ? SecretSettingDetector.Hidden : ConfigEntryOutput.Shorten(after.Value));
             }
         }
         Console.WriteLine(
             $"{result.Written.Count} {(isTrial ? "to write" : "written")}, {result.Deleted.Count} {(isTrial ? "to delete" : "deleted")}, "
             + $"{result.Unchanged} unchanged");
+    }
+
+    private static async Task<IEnumerable<string>> ReadSecretPrefixesAsync(CoordinatorClient client, string prefix, CancellationToken cancelled)
+    {
+        Contracts.Query count = new() { ListConfig = new() { Prefix = prefix, CountOnly = true } };
+        return (await client.Configuration.QueryAsync(count, Client.Machine.GroupRoutingKey.OfPrefix(prefix), cancelled)).SecretPrefixes?.Prefixes ?? [];
     }
 }

@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
+using Coordinator.Client.Rollouts;
 using Coordinator.Configuration;
 using Coordinator.Contracts;
 using ConfigEntry = Coordinator.Client.ConfigEntry;
@@ -18,13 +19,13 @@ internal static class KeyFolderOperations
     /// <param name="revision">The revision to read, or null for the current state.</param>
     public static async Task<ConfigSnapshot> ReadAsync(CoordinatorConfiguration configuration, string name, long? revision, CancellationToken cancelled)
     {
-        ReadOptions options = new() { Revision = revision };
+        ReadOptions options = new() { Revision = revision, SkipsLost = true };
         ConfigSnapshot found;
         try
         {
             found = await configuration.SnapshotAsync(name, options, cancelled);
         }
-        // The missing history might belong to a neighbor such as "shop-admin/".
+        // An earlier server version fails even if the missing history belongs to a neighbor such as "shop-admin/".
         catch (RevisionCompactedException) when (revision is not null && !IsPrefix(name))
         {
             found = await ReadSeparatelyAsync(Separators);
@@ -35,35 +36,54 @@ internal static class KeyFolderOperations
         {
             found = await ReadSeparatelyAsync(["/"]);
         }
-        return found with { Entries = [.. found.Entries.Where(entry => Holds(name, entry.Key) && !IsRecord(entry.Key))] };
+        return found with
+        {
+            Entries = [.. found.Entries.Where(entry => Holds(name, entry.Key) && !IsRecord(entry.Key))],
+            Lost = [.. found.Lost.Distinct().Where(lost => Holds(name, lost.Name) || (lost.IsPrefix && MightHold(lost.Name)))],
+        };
+
+        bool MightHold(string prefix) => Separators.Any(separator => (name + separator).StartsWith(prefix, StringComparison.Ordinal));
 
         bool IsRecord(string key) => PartitionedServiceKeyNames.IsRecord(key) || (name.Length == 0 && ReleaseNames.IsRelease(key));
 
         async Task<ConfigSnapshot> ReadSeparatelyAsync(string[] separators)
         {
             ConfigSnapshot[] parts = await Task.WhenAll(separators.Select(separator => configuration.SnapshotAsync(name + separator, options, cancelled)));
-            ConfigSnapshot below = parts[0] with { Entries = [.. parts.SelectMany(part => part.Entries)] };
-            return await configuration.GetAsync(name, options, cancelled) is { } entry ? below with { Entries = [entry, .. below.Entries] } : below;
+            ConfigSnapshot below = parts[0] with { Entries = [.. parts.SelectMany(part => part.Entries)], Lost = [.. parts.SelectMany(part => part.Lost)] };
+            try
+            {
+                return await configuration.GetAsync(name, options, cancelled) is { } entry ? below with { Entries = [entry, .. below.Entries] } : below;
+            }
+            catch (RevisionCompactedException)
+            {
+                return below with { Lost = [new LostKeys { Name = name }, .. below.Lost] };
+            }
         }
     }
 
     /// <summary>Restores the keys that the name selects to their values at the given revision.</summary>
     /// <returns>The resulting revision, or null if no matching key exists now or existed at that revision.</returns>
-    public static async Task<long?> RollBackAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
+    public static async Task<long?> RollBackAsync(
+        CoordinatorConfiguration configuration, string name, long revision, bool skipsLost, CancellationToken cancelled)
     {
         if (IsPrefix(name))
-            return await configuration.RollBackSettingsAsync(name, revision, cancelled);
+            return await SettingsRollBackExtensions.RollBackAsync(configuration, name, revision, skipsLost, cancelled);
         ConfigSnapshot then = await ReadAsync(configuration, name, revision, cancelled), now = await ReadAsync(configuration, name, null, cancelled);
+        if (then.Lost.Count > 0 && !skipsLost)
+            throw new ConditionFailedException($"The history has just discarded a value of {then.Lost[0].Name}. Nothing was rolled back.");
         string[] keys = [.. now.Entries.Concat(then.Entries).Select(entry => entry.Key).Distinct()];
         if (keys.Length == 0)
             return null;
+        // This rollback matches no key. It fails before anything has changed if the feature level is too low.
+        if (then.Lost.Count > 0)
+            await configuration.RollBackRetainedAsync($"{name}/~none/", now.Revision, cancelled);
         long made = await RollBackAtOnceAsync(configuration, name, then, now, cancelled);
         // Also roll back each prefix, such as "shop/". This covers changes that did not fit in the transaction above.
         // It also restores which keys take effect as settings.
         foreach (string below in Separators.Select(separator => name + separator)
             .Where(below => keys.Any(key => key.StartsWith(below, StringComparison.Ordinal))))
         {
-            made = await configuration.RollBackSettingsAsync(below, revision, cancelled);
+            made = await SettingsRollBackExtensions.RollBackAsync(configuration, below, revision, skipsLost, cancelled);
         }
         return made;
     }
@@ -80,7 +100,7 @@ internal static class KeyFolderOperations
     private static async Task<long> RollBackAtOnceAsync(
         CoordinatorConfiguration configuration, string name, ConfigSnapshot then, ConfigSnapshot now, CancellationToken cancelled)
     {
-        (string Key, ConfigEntry? Now, ConfigEntry? Then)[] changed = FindChanges(then, now);
+        (string Key, ConfigEntry? Now, ConfigEntry? Then)[] changed = [.. new RollbackPlan(then, now).Changes];
         // Each key counts twice toward the transaction's operation limit, once for its condition and once for its
         // write.
         if (changed.Length * 2 > Limits.TransactionOperationsMax || changed.Sum(pair => pair.Then?.Value.Length ?? 0) > Limits.ValueBytesMax)
@@ -93,22 +113,4 @@ internal static class KeyFolderOperations
             .ExecuteAsync(cancelled);
         return result.Succeeded ? result.Revision : throw new ConditionFailedException($"{name} was changed concurrently. Nothing was rolled back.");
     }
-
-    /// <summary>Returns the keys that a rollback writes or deletes.</summary>
-    public static (string Key, ConfigEntry? Now, ConfigEntry? Then)[] FindChanges(ConfigSnapshot then, ConfigSnapshot now)
-    {
-        // Keys that are bound to a session are neither changed nor restored. The server's rollback of a prefix skips
-        // them too.
-        Dictionary<string, ConfigEntry> present = now.Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
-        Dictionary<string, ConfigEntry> former = then.Entries.Where(entry => entry.SessionId is null).ToDictionary(entry => entry.Key, StringComparer.Ordinal);
-        return
-        [
-            .. present.Keys.Union(former.Keys).Select(key => (Key: key, Now: present.GetValueOrDefault(key), Then: former.GetValueOrDefault(key)))
-                .Where(pair => pair.Now?.SessionId is null && !IsSame(pair.Now, pair.Then)),
-        ];
-    }
-
-    private static bool IsSame(ConfigEntry? one, ConfigEntry? other) => one is null || other is null
-        ? one == other
-        : one.ContentType == other.ContentType && one.Value.Span.SequenceEqual(other.Value.Span);
 }

@@ -1,4 +1,6 @@
+using System.CommandLine;
 using Coordinator.Client;
+using Coordinator.Client.Rollouts;
 using Coordinator.Configuration;
 
 namespace Coordinator.Control;
@@ -6,19 +8,31 @@ namespace Coordinator.Control;
 /// <summary>Computes and prints the changes that "config rollback" makes.</summary>
 internal static class RollbackPreviewer
 {
-    public static async Task<ConfigChangeOutput[]> ReadAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
+    public static async Task<RollbackPlan> ReadAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
     {
         string folder = KeyFolderOperations.IsPrefix(name) ? SettingPath.ToPrefix(name) : name;
         ConfigSnapshot then = await KeyFolderOperations.ReadAsync(configuration, folder, revision, cancelled);
         ConfigSnapshot now = await KeyFolderOperations.ReadAsync(configuration, folder, null, cancelled);
-        return [.. KeyFolderOperations.FindChanges(then, now).OrderBy(change => change.Key, StringComparer.Ordinal).Select(change => new ConfigChangeOutput(
-            change.Then is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put, change.Key, change.Now is { } present ? ConfigEntryOutput.Of(present) : null,
-            change.Then is { } former ? ConfigEntryOutput.Of(former) : null, Revision: null))];
+        return new RollbackPlan(then, now);
     }
 
+    public static ConfigChangeOutput[] ChangesOf(RollbackPlan plan) => [.. plan.Changes.Select(change => new ConfigChangeOutput(
+        change.Then is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put, change.Key, change.Now is { } present ? ConfigEntryOutput.Of(present) : null,
+        change.Then is { } former ? ConfigEntryOutput.Of(former) : null, Revision: null))];
+
     /// <summary>Prints the changes with secrets masked, followed by their number.</summary>
-    public static void Write(TextWriter output, ConfigChangeOutput[] changes)
+    public static void Write(ParseResult parsed, RollbackPlan plan, bool isDryRun)
     {
+        // The standard output of a real rollback contains only the revision, which scripts parse.
+        (TextWriter output, SecretMask mask) = isDryRun ? (Console.Out, SecretMask.ForOutput(parsed)) : (Console.Error, SecretMask.ForError(parsed));
+        ConfigChangeOutput[] changes = [.. ChangesOf(plan).Select(mask.Apply)];
+        bool isJson = isDryRun && CommandOutputWriter.IsJson(parsed);
+        ConfigChangeOutput.WriteLost(output, plan.Lost, isJson);
+        if (isJson)
+        {
+            Array.ForEach(changes, CommandOutputWriter.WriteJson);
+            return;
+        }
         foreach (ConfigChangeOutput change in changes)
         {
             if (change.Before is { } before)
@@ -26,7 +40,20 @@ internal static class RollbackPreviewer
             if (change.Now is { } after)
                 output.WriteLine(CommandOutputWriter.Printable($"+ {change.Key} = {after.Listed}"));
         }
-        output.WriteLine($"{changes.Count(change => change.Now is not null)} to write, {changes.Count(change => change.Now is null)} to delete");
+        if (isDryRun || changes.Length > 0)
+            output.WriteLine($"{changes.Count(change => change.Now is not null)} to write, {changes.Count(change => change.Now is null)} to delete");
+    }
+
+    /// <summary>Has the running instances validate the restored settings. A rejection is only a warning.</summary>
+    public static async Task WarnOfInvalidValuesAsync(CoordinatorClient client, string name, RollbackPlan plan, CancellationToken cancelled)
+    {
+        // With several groups, only the keys under "shop/" can have instances.
+        string prefix = KeyFolderOperations.IsPrefix(name) ? SettingPath.ToPrefix(name)
+            : Contracts.GroupOfName.OfPrefix(name, await client.Cluster.CountGroupsAsync(cancelled)) is null
+                || plan.Changes.All(change => change.Key.StartsWith($"{name}/", StringComparison.Ordinal)) ? $"{name}/"
+            : name;
+        RolloutWorkflow workflow = new(new ClientRolloutStore(client.Configuration), TimeProvider.System);
+        await ValidationResultPrinter.WarnAsync(await workflow.CheckRollbackAsync(prefix, plan, cancelled));
     }
 
     /// <summary>Whether a person can respond to a prompt, which requires that no stream is redirected.</summary>

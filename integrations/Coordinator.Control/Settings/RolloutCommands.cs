@@ -233,7 +233,7 @@ internal static class RolloutCommands
         // Show the changes first, because they help to understand a rejection.
         ReleasePreview preview = await client.Configuration.PreviewRolloutAsync(prefix, settings, options with { SkipValidation = true }, cancelled);
         if (!CommandOutputWriter.IsJson(parsed))
-            ImportExportCommands.Write(parsed, preview.Plan, isTrial: true, hasSecret);
+            await ImportExportCommands.WriteAsync(parsed, client, prefix, preview.Plan, isTrial: true, hasSecret, cancelled);
         if (!options.SkipValidation)
             preview = await client.Configuration.PreviewRolloutAsync(prefix, settings, options, cancelled);
         await ValidationResultPrinter.WarnAsync(preview.Check);

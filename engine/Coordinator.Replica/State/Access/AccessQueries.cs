@@ -27,6 +27,7 @@ internal static class AccessQueries
                 break;
             case Query.QueryOneofCase.ListAudit:
                 ListAudit(state, query.ListAudit, nowUs, response);
+                ConfigAuditMatcher.AddRevisions(state.Config, response.Audit);
                 break;
             case Query.QueryOneofCase.ListQuotas:
                 QuotaQueries.Respond(state, query, response);

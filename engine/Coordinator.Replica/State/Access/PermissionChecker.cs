@@ -86,6 +86,7 @@ internal static class PermissionChecker
     private static bool IsAdministration(Query query) => query.QueryCase switch
     {
         Query.QueryOneofCase.GetAccessPolicy or Query.QueryOneofCase.ListAccessTokens or Query.QueryOneofCase.ListAudit => true,
+        Query.QueryOneofCase.InspectSecrets => true,
         Query.QueryOneofCase.ListQuotas => !query.ListQuotas.Own,
         Query.QueryOneofCase.CheckAccess => query.CheckAccess.Permission == Permission.Administer,
         _ => false,
@@ -148,6 +149,7 @@ internal static class PermissionChecker
         Query.QueryOneofCase.FindHoldings => CanFind(
             access, who, query.FindHoldings.HasKind ? query.FindHoldings.Kind : null, query.FindHoldings.Prefix),
         Query.QueryOneofCase.FindKeys => CanRead(access, who, query.FindKeys.Prefix),
+        Query.QueryOneofCase.ListConfigHistory => CanRead(access, who, query.ListConfigHistory.Prefix),
         Query.QueryOneofCase.FindRevision => CanRead(access, who, query.FindRevision.Prefix),
         Query.QueryOneofCase.ListPastHoldings => CanFind(
             access, who, query.ListPastHoldings.HasKind ? query.ListPastHoldings.Kind : null, query.ListPastHoldings.Name + query.ListPastHoldings.Prefix),

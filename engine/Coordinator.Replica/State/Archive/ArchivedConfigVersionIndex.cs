@@ -85,6 +85,21 @@ internal sealed class ArchivedConfigVersionIndex
         }
     }
 
+    /// <summary>Returns the oldest secret that <see cref="DiscardSecrets"/> has not discarded yet.</summary>
+    public ArchivedConfigVersion? FindOldestSecret(SecretPrefixSet secrets)
+    {
+        Node? node = _unexamined;
+        while (node is not null && !(node.Value.Record is { } record && secrets.IsSecret(node.Value.Key, record)))
+            node = node.Next;
+        return node?.Value;
+    }
+
+    public void DiscardValuesOf(string key)
+    {
+        while (Keys.TryGet(key, out ConfigKeyArchiveUsage? usage) && usage.Versions.Count > 0)
+            DiscardOldestValue(usage);
+    }
+
     /// <summary>Makes <see cref="DiscardSecrets"/> examine all versions again.</summary>
     public void ReexamineSecrets() => _unexamined = _versions.First;
 

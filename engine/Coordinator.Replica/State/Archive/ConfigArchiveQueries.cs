@@ -5,7 +5,7 @@ namespace Coordinator.Replica.State;
 /// <summary>Serves the parts of configuration queries that concern revisions older than the watch buffer.</summary>
 internal static class ConfigArchiveQueries
 {
-    private const int MaxNamedKeys = 20;
+    public const int MaxNamedKeys = 20;
 
     /// <summary>Returns the markers of the values under a prefix that a revision had and the archive lacks.</summary>
     public static List<ArchivedConfigVersion> FindLost(ConfigStore store, string prefix, long revision) =>
@@ -25,7 +25,17 @@ internal static class ConfigArchiveQueries
         + string.Join(
             ", ", lost.Take(MaxNamedKeys).Select(one => one.Kind == ArchivedConfigVersionKind.LostKey ? one.Key : $"keys that start with \"{one.Key}\""))
         + (lost.Count > MaxNamedKeys ? $" and {lost.Count - MaxNamedKeys} more" : "")
-        + ". Old secret values are kept for one day, and a full history discards the values of its largest keys. Use a later revision or a narrower prefix.";
+        + ". The values were erased, were secrets older than a day, or did not fit in the history. Use a later revision or a narrower prefix.";
+
+    /// <summary>Names the keys of markers in a response, unless their names exceed a quarter of a page.</summary>
+    public static bool TryReport(List<ArchivedConfigVersion> lost, QueryAnswer response)
+    {
+        LostKeys[] names = [.. lost.Select(marker => new LostKeys { Name = marker.Key, IsPrefix = marker.Kind == ArchivedConfigVersionKind.LostPrefix })];
+        if (names.Sum(name => name.CalculateSize()) > Limits.PageBytesMax / 4)
+            return false;
+        response.Lost.Add(names);
+        return true;
+    }
 
     /// <summary>Lists a key's archived puts and deletions after a revision, oldest first.</summary>
     public static void ListChanges(ConfigStore store, string key, long afterRevision, QueryAnswer response)
@@ -82,7 +92,7 @@ internal static class ConfigArchiveQueries
         }
     }
 
-    private static IEnumerable<ArchivedConfigVersion> MarkersUnder(ArchivedConfigVersionIndex versions, string prefix)
+    public static IEnumerable<ArchivedConfigVersion> MarkersUnder(ArchivedConfigVersionIndex versions, string prefix)
     {
         versions.Namespaces.TryGet(ConfigNamespaceArchiveUsage.NameOf(prefix), out ConfigNamespaceArchiveUsage? own);
         return Under(versions.Keys, prefix).Concat<ConfigArchiveUsage?>(Under(versions.Namespaces, prefix).Where(space => space != own)).Append(own)
@@ -90,7 +100,7 @@ internal static class ConfigArchiveQueries
             .Where(marker => marker.Key.StartsWith(prefix, StringComparison.Ordinal) || prefix.StartsWith(marker.Key, StringComparison.Ordinal));
     }
 
-    private static IEnumerable<T> Under<T>(BlockSortedMap<string, T, OrdinalKeyComparer> map, string prefix)
+    public static IEnumerable<T> Under<T>(BlockSortedMap<string, T, OrdinalKeyComparer> map, string prefix)
         where T : class
     {
         BlockSortedMap<string, T, OrdinalKeyComparer>.Cursor items = map.From(prefix);

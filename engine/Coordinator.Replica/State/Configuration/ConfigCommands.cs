@@ -23,6 +23,7 @@ internal sealed class ConfigCommands(ConfigStore store)
         Command.OperationOneofCase.DeleteConfig => Delete(command.DeleteConfig, session, context),
         Command.OperationOneofCase.Transaction => _transactions.Execute(command.Transaction, session, context),
         Command.OperationOneofCase.CompactConfig when command.CompactConfig.RetentionUs > 0 => SetRetention(command.CompactConfig.RetentionUs),
+        Command.OperationOneofCase.CompactConfig when command.CompactConfig.Key.Length > 0 => EraseHistory(command.CompactConfig.Key),
         Command.OperationOneofCase.CompactConfig => Compact(command.CompactConfig.Revision),
         Command.OperationOneofCase.RollBackConfig => RollBack(command.RollBackConfig, context),
         _ => throw new InvalidOperationException($"{command.OperationCase} is not a configuration command."),
@@ -88,6 +89,12 @@ internal sealed class ConfigCommands(ConfigStore store)
         return new StoredCommandResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
+    private StoredCommandResult EraseHistory(string key)
+    {
+        store.EraseHistory(key);
+        return new StoredCommandResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
+    }
+
     private StoredCommandResult Compact(long revision)
     {
         if (revision > store.Revision)
@@ -121,7 +128,7 @@ internal sealed class ConfigCommands(ConfigStore store)
 
     private StoredCommandResult RollBackFromArchive(RollBackConfig rollBack, in EntryApplyContext context)
     {
-        if (ConfigArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision).Count > 0)
+        if (!rollBack.SkipLost && ConfigArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision).Count > 0)
             return StoredCommandResult.Rejected(ErrorCode.Compacted);
         var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
         // The archive does not list the keys that were created since, so visit both the former and the current keys.
@@ -133,6 +140,8 @@ internal sealed class ConfigCommands(ConfigStore store)
                 if (!ConfigArchive.IsSetting(keys.Key))
                     continue;
                 ConfigRecord? then = keys.Current.ModifyRevision <= rollBack.Revision ? keys.Current : store.FindAt(keys.Key, rollBack.Revision);
+                if (rollBack.SkipLost && then is null && ConfigArchiveQueries.FindLostOfKey(store, keys.Key, rollBack.Revision).Count > 0)
+                    continue;
                 if (RollBack(draft, keys.Key, then) is not ErrorCode.Ok and var rejection)
                     return StoredCommandResult.Rejected(rejection);
             }

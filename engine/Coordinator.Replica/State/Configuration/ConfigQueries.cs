@@ -37,8 +37,11 @@ internal static class ConfigQueries
             // A listing of the current keys must not continue in the archive, which lacks some kinds of keys.
             if (list.AfterKey.Length > 0 && !list.History)
                 return RejectAsUnbuffered(store, response);
-            if (ConfigArchiveQueries.FindLost(store, list.Prefix, list.Revision) is [_, ..] lost)
+            if (ConfigArchiveQueries.FindLost(store, list.Prefix, list.Revision) is [_, ..] lost
+                && !(list.SkipLost && ConfigArchiveQueries.TryReport(lost, response)))
+            {
                 return RejectAsLost(lost, list.Revision, response);
+            }
         }
         if (list.CountOnly && list.Revision == 0)
         {

@@ -150,6 +150,32 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
             Archive.Compact(new TimestampedRevision(through, IsBeforeBuffer(through) ? 0 : History.Oldest.UnixMs));
     }
 
+    /// <summary>Erases the old values of one key, and the old records of the rollouts that can contain them.</summary>
+    /// <remarks>
+    /// The watch buffer cannot have gaps (safety rule 22). All changes up to the last affected one therefore move to
+    /// the archive, which keeps the history of the other keys. A group without an archive gets one for that purpose.
+    /// </remarks>
+    public void EraseHistory(string key)
+    {
+        int buffered = History.Count, last = buffered - 1;
+        while (last >= 0 && !MightHaveOldValue(History[last], key))
+            last--;
+        if (last >= 0)
+        {
+            if (!Archive.IsEnabled)
+                SetRetention(Math.Max(1, settings.HistoryAgeUs));
+            History.Compact(History[last].Revision);
+            for (int i = History.Count - buffered; i < 0; i++)
+                Archive.Add(History[i]);
+        }
+        Archive.Versions.DiscardValuesOf(key);
+    }
+
+    // A rollout's key is the rollout folder, the prefix of the settings, and an ending that starts with ~.
+    private static bool MightHaveOldValue(ConfigChange change, string key) => change.Before is not null
+        && (change.Key == key
+            || (ReleaseNames.IsRelease(change.Key) && key.StartsWith(ReleaseNames.SettingsOf(change.Key).Split('~')[0], StringComparison.Ordinal)));
+
     /// <summary>Sets the retention of the archive. A new archive starts with the oldest buffered revision.</summary>
     public void SetRetention(long retentionUs)
     {

@@ -31,6 +31,8 @@ internal readonly record struct RequestFingerprint(Command.OperationOneofCase Ki
         Command.OperationOneofCase.Transaction => new(command.OperationCase, ConfigCommandHasher.KeysOf(command.Transaction)),
         Command.OperationOneofCase.PutJob => Of(command, HoldingKind.Lock, command.PutJob.Name),
         Command.OperationOneofCase.ChangeJob => Of(command, HoldingKind.Lock, command.ChangeJob.Name),
+        Command.OperationOneofCase.CompactConfig when command.CompactConfig.Key.Length > 0 =>
+            new(command.OperationCase, StateHash.Of(command.CompactConfig.Key)),
         Command.OperationOneofCase.RollBackConfig =>
             new(command.OperationCase, StateHash.Of(command.RollBackConfig.Prefix)),
         _ => new(command.OperationCase, 0),

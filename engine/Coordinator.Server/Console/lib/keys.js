@@ -8,7 +8,7 @@ export const isPartitionRecord = key => key.endsWith('/~partitions/plan') || key
 /** Loads a key, or returns null if it does not exist. `text` is null if the value is not valid UTF-8. */
 export async function loadKey(key, { revision, signal } = {}) {
   try {
-    const response = await get(pathOf('config', key), { revision }, signal);
+    const response = await get(pathOf('config', key), { revision, sensitive: true }, signal);
     const bytes = new Uint8Array(await response.arrayBuffer());
     return {
       key,
@@ -20,7 +20,7 @@ export async function loadKey(key, { revision, signal } = {}) {
       modifiedAt: response.headers.get('X-Coordinator-Modified-At'),
       createRevision: Number(response.headers.get('X-Coordinator-Create-Revision')),
       session: response.headers.get('X-Coordinator-Session'),
-      isSecret: response.headers.get('X-Coordinator-Secret') === 'true',
+      isSecret: response.headers.get('X-Coordinator-Sensitive') === 'true',
     };
   } catch (error) {
     if (error.code === 'KeyNotFound') return null;

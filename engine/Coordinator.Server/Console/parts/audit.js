@@ -4,6 +4,7 @@ import { read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { plural } from '../lib/format.js';
 import { isPartitionRecord } from '../lib/keys.js';
+import { link } from '../lib/router.js';
 import { index, wrapped } from './words.js';
 
 /** The actions whose log entry also has a record for each changed key. */
@@ -45,6 +46,11 @@ export const subjectOf = ({ name, keys }) => [
   keys?.length > KEYS_SHOWN && h('details', {},
     h('summary', {}, h('small', {}, `and ${plural(keys.length - KEYS_SHOWN, 'other key')}`)), h('div', {}, keys.slice(KEYS_SHOWN).map(lineOf))),
 ];
+
+/** Links the revision that a change created to the history of its key or prefix. */
+export function revisionOf({ name, keys, revision = keys?.find(key => key.revision)?.revision }) {
+  return revision && h('a', { href: link('history', name, { key: !keys && 'true' }) }, index(revision));
+}
 
 const versionOf = version => (version === 0 ? 'none' : index(version));
 

@@ -6,6 +6,7 @@ import { dropDraft, keepDraft } from '../lib/drafts.js';
 import { beginsAsJson, jsonProblem } from '../lib/json.js';
 import { isValidationError, loadKey, saveKey } from '../lib/keys.js';
 import { diff } from './diff.js';
+import { masked } from './values.js';
 import { button, note } from './words.js';
 
 /**
@@ -13,7 +14,7 @@ import { button, note } from './words.js';
  * @param text the initial text
  * @param draft unsaved input from an earlier visit to the page
  * @param onChange called when the editor must be redrawn
- * @param onEnd called after the value is saved or the edit is canceled
+ * @param onEnd called after the value is saved, with the server's warning if any, or after the edit is canceled
  */
 export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
   const first = text ?? entry?.text ?? '';
@@ -44,9 +45,9 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     if (over && !over.isSecret) keepDraft(key, { text, lineEnd, contentType, over: { ...over, bytes: undefined, text: undefined } });
     else dropDraft(key);
   };
-  const end = () => {
+  const end = warning => {
     dropDraft(key);
-    onEnd();
+    onEnd(warning);
   };
 
   /**
@@ -60,8 +61,8 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     if (mistake) return showPlace(mistake.at);
     set({ isBusy: true });
     try {
-      await saveKey(key, state.text, state.contentType, state.over?.modifyRevision ?? 0, validate);
-      end();
+      const { warning } = await saveKey(key, state.text, state.contentType, state.over?.modifyRevision ?? 0, validate);
+      end(warning);
     } catch (error) {
       const canSkipValidation = validate && isValidationError(error);
       if (error.code !== 'ConditionFailed') return set({ isBusy: false, error: error.message, canSkipValidation });
@@ -140,7 +141,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
                 : 'Another user deleted the key while you were editing',
             ),
             state.theirs && h('p', null, 'Nothing was overwritten. Changes from their value to yours:'),
-            state.theirs && diff(state.theirs.text, state.text),
+            state.theirs && masked({ sensitive: state.theirs.isSecret, text: state.text }, () => diff(state.theirs.text, state.text)),
             h(
               'div',
               { class: 'actions' },
@@ -166,7 +167,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
             { type: 'submit', class: 'main', disabled: state.isBusy || state.theirs !== undefined },
             state.over ? `Save over version ${state.over.version}` : 'Create',
           ),
-          button('Cancel', end),
+          button('Cancel', () => end()),
           h('small', null, 'Press Ctrl+Enter to save'),
         ),
       ),

@@ -6,7 +6,8 @@ import { moment, number, plural, readMoment } from '../lib/format.js';
 import { isPartitionRecord } from '../lib/keys.js';
 import { ask } from './dialog.js';
 import { diff } from './diff.js';
-import { index, note, when } from './words.js';
+import { masked } from './values.js';
+import { index, joined, note, when } from './words.js';
 
 /** The maximum number of pages to read for each listing. Reading more would take too long. */
 const PAGES_MAX = 10;
@@ -16,8 +17,7 @@ const HOUR_MS = 3600000;
 export async function rollBack(prefix) {
   let revision = null,
     at = null,
-    changes = null,
-    end = null;
+    preview = null;
   const chosen = await ask({
     title: `Roll back ${prefix || 'all keys'}?`,
     body: h(
@@ -38,18 +38,32 @@ export async function rollBack(prefix) {
     confirm: 'Preview changes',
     run: async values => {
       [revision, at] = await revisionOf(values.revision, prefix);
-      ({ changes, end } = await compare(prefix, revision));
+      preview = await previewOf(prefix, revision);
     },
   });
-  if (!chosen) return false;
+  return chosen && review(prefix, revision, at, preview);
+}
+
+/** Rolls back to a known revision. Throws if the preview cannot be loaded. */
+export const rollBackTo = async (prefix, revision) => review(prefix, revision, null, await previewOf(prefix, revision));
+
+/** Adds the warning of the running instances to the comparison. */
+async function previewOf(prefix, revision) {
+  const compared = await compare(prefix, revision);
+  const isNothing = compared.changes.length === 0 && !compared.end;
+  const { check } = isNothing ? {} : await send('POST', 'v1/config/rollback', { prefix, revision, skipLost: true, dryRun: true });
+  return { ...compared, warning: check?.warning };
+}
+
+async function review(prefix, revision, at, preview) {
   let isOld = false;
   do {
-    const shown = { changes, end, isOld, at, revision };
+    const shown = { ...preview, isOld, at, revision };
     isOld = false;
     const isDone = await confirm(prefix, shown, async () => {
-      ({ changes, end } = await compare(prefix, revision));
-      isOld = signOf({ changes, end }, shown.isOld) !== signOf(shown, shown.isOld);
-      if (!isOld) await send('POST', 'v1/config/rollback', { prefix, revision });
+      isOld = signOf(await compare(prefix, revision), shown.isOld) !== signOf(shown, shown.isOld);
+      if (isOld) preview = await previewOf(prefix, revision);
+      else await send('POST', 'v1/config/rollback', { prefix, revision, skipLost: shown.lost.length > 0 });
     });
     if (!isDone) return false;
   } while (isOld);
@@ -61,18 +75,27 @@ export async function rollBack(prefix) {
  * @param isAgain whether this is a repeated confirmation, which compares only key names because some keys may change
  * constantly
  */
-const signOf = ({ changes, end }, isAgain) => JSON.stringify([end, changes.map(({ key, now }) => [key, isAgain || now?.modifyRevision])]);
+const signOf = ({ changes, end, lost }, isAgain) => JSON.stringify([end, lost, changes.map(({ key, now }) => [key, isAgain || now?.modifyRevision])]);
 
 /** @param isOld whether the keys have changed since an earlier confirmation */
-function confirm(prefix, { changes, end, isOld, at, revision }, run) {
+function confirm(prefix, { changes, end, lost, warning, isOld, at, revision }, run) {
+  const skipped =
+    lost.length > 0 &&
+    note(
+      'warn',
+      'The history no longer has the values of these keys, so they stay unchanged: ',
+      joined(lost.map(({ key, prefix: start }) => h('b', { class: 'name' }, key ?? `${start}*`))),
+    );
   const isNothing = changes.length === 0 && !end;
   return ask({
     title: isNothing ? 'Nothing to roll back' : `Roll back ${end ? prefix || 'all keys' : plural(changes.length, 'key')}?`,
     body: isNothing
-      ? h('p', null, 'The keys already have the values of that revision.')
+      ? skipped || h('p', null, 'The keys already have the values of that revision.')
       : [
           at && h('p', null, 'Restores the values as of ', when(at), ', revision ', index(revision), '.'),
           isOld && note('warn', 'The keys have changed since the preview. Review the updated changes.'),
+          warning && note('warn', warning),
+          skipped,
           h('p', null, 'The rollback is one new revision, which you can also roll back. Keys bound to a session do not change.'),
           end &&
             note(
@@ -91,13 +114,15 @@ function confirm(prefix, { changes, end, isOld, at, revision }, run) {
                     'details',
                     { key },
                     h('summary', null, name, ' changes'),
-                    now.secret ? h('p', { class: 'quiet' }, 'Secret value.') : diff(now.value ?? null, then.value ?? null),
+                    now.secret || then.secret
+                      ? h('p', { class: 'quiet' }, 'Secret value.')
+                      : masked({ sensitive: now.sensitive || then.sensitive }, () => diff(now.value ?? null, then.value ?? null)),
                   )
                 : h('p', { key }, name, then ? ' is restored' : ' is deleted');
             }),
           ),
         ],
-    confirm: isNothing ? 'Close' : 'Roll back',
+    confirm: isNothing ? 'Close' : skipped ? 'Skip them and roll back' : 'Roll back',
     tone: isNothing ? 'main' : 'danger',
     run: isNothing ? () => null : run,
   });
@@ -112,7 +137,7 @@ async function revisionOf(text, prefix) {
   const at = readMoment(text);
   if (!at)
     throw new Error(`“${text}” is not a revision or a past time. Enter a time such as 14:00 or ${moment(Date.now() - HOUR_MS).slice(0, 16)}.`);
-  const response = await get('v1/config', { prefix, at: at.toISOString(), limit: 1, values: false });
+  const response = await get('v1/config', { prefix, at: at.toISOString(), limit: 1, skipLost: true });
   return [Number(response.headers.get('X-Coordinator-At-Revision')), at.toISOString()];
 }
 
@@ -130,11 +155,12 @@ async function compare(prefix, revision) {
     .filter(key => (!end || key <= end) && !isPartitionRecord(key) && (prefix || !/^~releases\d*\//.test(key)))
     .sort()
     .map(key => ({ key, now: now.entries.get(key), then: then.entries.get(key) }))
+    .filter(change => change.then || !then.lost.some(lost => (lost.key ? lost.key === change.key : change.key.startsWith(lost.prefix))))
     // A rollback does not change keys that are bound to a session now, and does not restore keys that were bound then.
     .filter(change => !change.now?.sessionId)
     .map(change => (change.then?.sessionId ? { ...change, then: undefined } : change))
     .filter(change => !isSame(change.now, change.then));
-  return { changes, end };
+  return { changes, end, lost: then.lost };
 }
 
 /** Lists the keys under a prefix. All pages are read at the same revision. */
@@ -142,12 +168,12 @@ async function list(prefix, revision) {
   const entries = new Map();
   let page = { more: true };
   for (let i = 0; i < PAGES_MAX && page.more; i++) {
-    const response = await get('v1/config', { prefix, revision, history: true, after: [...entries.keys()].at(-1) });
+    const response = await get('v1/config', { prefix, revision, history: true, skipLost: true, sensitive: true, after: [...entries.keys()].at(-1) });
     revision ??= response.headers.get('X-Coordinator-Revision');
     page = await response.json();
     page.entries.forEach(entry => entries.set(entry.key, entry));
   }
-  return { entries, more: page.more };
+  return { entries, more: page.more, lost: page.lost ?? [] };
 }
 
 /** Listings omit secret values, so secrets are equal only if their revisions are equal. */

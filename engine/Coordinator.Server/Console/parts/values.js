@@ -16,7 +16,7 @@ const quiet = text => h('span', { class: 'quiet' }, text);
 const secret = () => h('span', { class: 'tag' }, 'secret');
 
 /** Adds a sensitive value to the page only after a click. A change of `item` hides the value again. */
-const masked = (item, content) =>
+export const masked = (item, content) =>
   item.sensitive
     ? h(
         'details',
@@ -35,7 +35,7 @@ function preview(text, tag = 'span', tone = '') {
     : h(tag, { class: `setting ${tone}`, title: isCut && text.slice(0, 1000) }, line.slice(0, PREVIEW_MAX).join(''), isCut && '…');
 }
 
-/** Renders the value of an entry from /v1/keys. */
+/** Renders the value of an entry from /v1/keys or /v1/config-history. */
 export function valueOf(entry) {
   if (entry.secret) return secret();
   if (entry.value !== undefined) return masked(entry, () => preview(entry.value));
@@ -63,7 +63,7 @@ export const allChanges = ({ prefix, changes }) =>
 /** Whether `someChanges` omits a change or a part of a value. */
 export const isAbridged = ({ changes }) => changes.length > CHANGES_SHOWN || changes.some(isLong);
 
-const isLong = ({ before = '', after = '' }) => [before, after].some(text => text.length > PREVIEW_MAX || text.includes('\n'));
+export const isLong = ({ before = '', after = '' }) => [before, after].some(text => text.length > PREVIEW_MAX || text.includes('\n'));
 
 const item = (change, prefix, values) =>
   h('li', { key: change.key }, h('span', { class: 'name' }, wrapped(change.key.slice(prefix.length) || change.key)), ' ', masked(change, values));

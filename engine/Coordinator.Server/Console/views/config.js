@@ -51,6 +51,7 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
           },
         }),
         button('New key…', () => create(prefix), { lacks: lacks(may('write', 'config', prefix), 'write') }),
+        button('History', () => go(link('history', prefix))),
         button('Roll back…', () => rollBack(prefix).then(refresh), {
           lacks: lacks(may('write', 'config', prefix) && may('read', 'config', prefix), 'write'),
         }),

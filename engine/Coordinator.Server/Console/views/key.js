@@ -5,10 +5,11 @@ import { draftOf } from '../lib/drafts.js';
 import { sizeOf } from '../lib/format.js';
 import { deleteKey, isValidationError, loadHistory, loadKey } from '../lib/keys.js';
 import { may } from '../lib/rights.js';
-import { link, replace } from '../lib/router.js';
+import { go, link, replace } from '../lib/router.js';
 import { diff } from '../parts/diff.js';
 import { ask } from '../parts/dialog.js';
 import { createEditor } from '../parts/keyEditor.js';
+import { masked } from '../parts/values.js';
 import { button, facts, index, lacks, note, sessionLink, when } from '../parts/words.js';
 import { path } from './config.js';
 
@@ -19,6 +20,7 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
     history = null,
     earlierShown = 0,
     isShown = false,
+    warning = null,
     wantsEditor = query.edit === 'true',
     draft = draftOf(key);
   const edit = (entry, text, draft) => {
@@ -28,7 +30,8 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
       text,
       draft,
       onChange: redraw,
-      onEnd: () => {
+      onEnd: saved => {
+        warning = saved;
         editor = null;
         replace(link('key', key));
         refresh();
@@ -56,7 +59,7 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
     watch: { path: 'v1/config', query: { watch: true, key } },
     async load(signal) {
       const entry = await loadKey(key, { signal });
-      if ((wantsEditor || draft) && !editor && entry?.text !== null) edit(entry, undefined, draft);
+      if (((wantsEditor && !entry?.isSecret) || draft) && !editor && entry?.text !== null) edit(entry, undefined, draft);
       wantsEditor = false;
       draft = null;
       if (entry && earlierShown > 0) await loadEarlier(entry, signal);
@@ -71,8 +74,15 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
           editor.draw(),
         ];
       }
-      if (!entry) return [h('p', { class: 'answer' }, 'This key does not exist.'), button('Create key', () => edit(null), { lacks: denied })];
+      const allChanges = button('All changes', () => go(link('history', key, { key: 'true' })));
+      if (!entry) {
+        return [
+          h('p', { class: 'answer' }, 'This key does not exist.'),
+          h('div', { class: 'actions' }, button('Create key', () => edit(null), { lacks: denied }), allChanges),
+        ];
+      }
       return [
+        warning && note('warn', warning),
         facts([
           ['Type', entry.contentType],
           ['Size', sizeOf(entry.bytes.length)],
@@ -92,6 +102,7 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
             tone: 'main',
             lacks: denied ?? (entry.text === null ? 'Use curl or coordctl to change a binary value.' : null),
           }),
+          allChanges,
           button('Delete…', () => remove(entry).then(refresh), { tone: 'danger', lacks: denied }),
         ),
         entry.version > 1 && earlier(entry, history ?? { states: [] }, { isShown, denied, edit, more: showEarlier }),
@@ -121,11 +132,9 @@ function earlier(entry, history, { isShown, denied, edit, more }) {
           'details',
           { key: state.modifyRevision, class: 'version', open: i === 0 && all.length > 1 },
           h('summary', null, `Version ${state.version}`, h('span', { class: 'quiet' }, ' ', when(state.modifiedAt), ' revision ', index(state.modifyRevision))),
-          entry.isSecret && !isShown
-            ? h('p', { class: 'quiet' }, 'Secret value.')
-            : all[i + 1]
-              ? diff(all[i + 1].text, state.text)
-              : h('pre', { class: 'diff' }, h('span', { class: 'added' }, state.text ?? 'Binary value.')),
+          masked({ sensitive: !isShown && (state.isSecret || all[i + 1]?.isSecret) }, () =>
+            all[i + 1] ? diff(all[i + 1].text, state.text) : h('pre', { class: 'diff' }, h('span', { class: 'added' }, state.text ?? 'Binary value.')),
+          ),
           i > 0 && state.text !== null && button('Edit from this version', () => edit(entry, state.text), { lacks: denied }),
         ),
       ),

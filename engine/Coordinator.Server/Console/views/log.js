@@ -6,7 +6,7 @@ import { duration, moment, number, readMoment } from '../lib/format.js';
 import { mayAdminister, maySeeAll, maySeeSome, placesFor } from '../lib/rights.js';
 import { go, link } from '../lib/router.js';
 import { loadTail } from '../lib/tail.js';
-import { loadChanges, subjectOf, versionsOf } from '../parts/audit.js';
+import { loadChanges, revisionOf, subjectOf, versionsOf } from '../parts/audit.js';
 import { groupPicker, groupsToAsk, loadGroups } from '../parts/groups.js';
 import { pastHoldings, who } from '../parts/past.js';
 import { table } from '../parts/table.js';
@@ -27,7 +27,7 @@ const LISTS = {
     lacks: () => lacks(mayAdminister(), 'administer'),
     hasTimes: true,
     load: (query, signal, showsPartitions) => loadChanges(query, SHOWN, signal, showsPartitions),
-    columns: ['Time', 'Caller', 'Action', 'Name', 'Version', '#Entry'],
+    columns: ['Time', 'Caller', 'Action', 'Name', 'Version', '#Revision'],
     row: change => ({
       key: `${change.group} ${change.number}`,
       cells: [
@@ -36,7 +36,7 @@ const LISTS = {
         h('span', { class: 'action' }, change.action),
         subjectOf(change),
         versionsOf(change),
-        index(change.index),
+        revisionOf(change),
       ],
     }),
     empty: 'No changes were recorded.',

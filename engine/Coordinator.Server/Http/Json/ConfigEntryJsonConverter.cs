@@ -36,7 +36,7 @@ internal sealed class ConfigEntryJsonConverter : JsonConverter<ConfigEntryJson>
             writer.WriteBoolean("secret", true);
         else if (entry.HasValueBytes && !value.WithValue)
             writer.WriteNumber("valueBytes", entry.ValueBytes);
-        else if (entry.HasValueBytes && SecretSettingDetector.Holds(entry.Key, entry.Value.ToStringUtf8()))
+        else if ((entry.HasValueBytes || value.MarksSensitive) && SecretSettingDetector.IsMasked(entry))
             writer.WriteBoolean("sensitive", true);
         writer.WriteEndObject();
     }
@@ -119,4 +119,5 @@ internal sealed class ConfigEntryJsonConverter : JsonConverter<ConfigEntryJson>
 /// A configuration key and its value in an HTTP response. A missing entry is serialized as JSON null.
 /// </summary>
 [JsonConverter(typeof(ConfigEntryJsonConverter))]
-internal sealed record ConfigEntryJson(SessionIdFormat Sessions, ConfigEntry? Entry, bool WithValue, bool IsHidden = false, bool IsFolder = false);
+internal sealed record ConfigEntryJson(
+    SessionIdFormat Sessions, ConfigEntry? Entry, bool WithValue, bool IsHidden = false, bool IsFolder = false, bool MarksSensitive = false);

@@ -27,7 +27,7 @@ namespace Coordinator.Server.Http;
 [JsonSerializable(typeof(SessionJson)), JsonSerializable(typeof(SessionPageJson)), JsonSerializable(typeof(SessionResultJson))]
 [JsonSerializable(typeof(SummaryJson))]
 [JsonSerializable(typeof(StatusJson)), JsonSerializable(typeof(TokenPageJson)), JsonSerializable(typeof(TransactionResultJson))]
-[JsonSerializable(typeof(WriteResultJson))]
+[JsonSerializable(typeof(WriteResultJson)), JsonSerializable(typeof(ConfigHistoryPageJson))]
 internal sealed partial class ResponseJsonContext : JsonSerializerContext;
 
 // The records below are shared by several HTTP endpoints. Each endpoint sets only the properties that apply to it.
@@ -45,7 +45,7 @@ internal sealed record JobResultJson(
     bool? Resumed = null, bool? Requested = null, bool? Removed = null);
 
 [OpenApiSchemaName("Version")]
-internal sealed record WriteResultJson(long? Revision = null, long? Version = null, Client.ReleaseCheck? Check = null);
+internal sealed record WriteResultJson(long? Revision = null, long? Version = null, Client.ReleaseCheck? Check = null, string? Warning = null);
 
 [OpenApiSchemaName("Progress")]
 internal sealed record WatchProgressJson(long? Revision = null, long? Number = null);

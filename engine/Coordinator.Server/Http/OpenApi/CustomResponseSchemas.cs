@@ -20,6 +20,7 @@ internal static class CustomResponseSchemas
         (nameof(QuotaPageJson), "quotas") => QuotaUsage().Schema(),
         (nameof(TransactionStepResultJson), "entry") or (nameof(ConfigKeyChange), "previous") =>
             OpenApiRequestField.OrNull(schemas.ReferenceTo(typeof(ConfigEntry))),
+        (nameof(PastConfigChangeJson), "entry" or "previous") => schemas.ReferenceTo(typeof(ConfigEntry)),
         _ when property.PropertyType == typeof(IEnumerable<ConfigEntryJson>) =>
             new() { ["type"] = "array", ["items"] = schemas.ReferenceTo(typeof(ConfigEntry)) },
         _ => null,

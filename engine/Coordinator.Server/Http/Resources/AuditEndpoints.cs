@@ -61,12 +61,13 @@ internal sealed record AuditPageJson(IEnumerable<AuditRecordJson> Changes, bool 
 
 internal sealed record AuditRecordJson(
     long Number, long Index, DateTimeOffset? At, decimal AgoSeconds, string Caller, string Address, string SessionMetadata, string Action, string Name,
-    long OldVersion, long NewVersion, string Hash)
+    long OldVersion, long NewVersion, string Hash, long? Revision)
 {
     public static AuditRecordJson Of(AuditRecord record) => new(
         record.Number, record.EntryIndex, JsonValueFormatter.Time(record.UnixMs), JsonValueFormatter.SecondsAgo(record.UnixMs, record.AgoUs), record.Caller,
         record.Address,
-        record.SessionMetadata, record.Action, record.Name, record.OldVersion, record.NewVersion, Convert.ToHexStringLower(record.Hash.Span));
+        record.SessionMetadata, record.Action, record.Name, record.OldVersion, record.NewVersion, Convert.ToHexStringLower(record.Hash.Span),
+        JsonValueFormatter.OmitZero(record.Revision));
 }
 
 [OpenApiSchemaName("RejectionList")]

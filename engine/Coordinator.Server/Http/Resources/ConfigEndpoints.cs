@@ -1,17 +1,16 @@
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Coordinator.Server.Access;
-using Coordinator.Silo.Http;
 using Google.Protobuf;
 using Microsoft.Net.Http.Headers;
 
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves the /v1/config routes, which list, watch, read, write and delete configuration keys. Other routes under this
-/// path compact the key history and roll back keys. The path after /v1/config/ is the key, and the raw body is the
-/// value.
+/// Serves the /v1/config routes, which list, watch, read, write and delete configuration keys. The path after
+/// /v1/config/ is the key, and the raw body is the value.
 /// </summary>
-internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOptions options, EventStreamServer streams)
+internal sealed class ConfigEndpoints(ValidatingGateway gateway, EventStreamServer streams)
 {
     private const string DefaultContentType = "application/octet-stream";
 
@@ -21,46 +20,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         new("GET", "/v1/config/{name}", ConfigOpenApiOperations.Get, HttpRoute.WithName(GetAsync)),
         new("PUT", "/v1/config/{name}", ConfigOpenApiOperations.Put, HttpRoute.WithName(PutAsync)),
         new("DELETE", "/v1/config/{name}", ConfigOpenApiOperations.Delete, HttpRoute.WithName(DeleteAsync)),
-        // These actions have no key in the path, because they apply to all keys or to a prefix.
-        new("POST", "/v1/config/compact", ConfigOpenApiOperations.Compact, (context, target, _) => CompactAsync(context, target)),
-        new("POST", "/v1/config/rollback", ConfigOpenApiOperations.RollBack, (context, target, _) => RollBackAsync(context, target)),
     ];
-
-    private async Task CompactAsync(HttpContext context, RequestTarget target)
-    {
-        RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
-        Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
-        command.CompactConfig = new CompactConfig { Revision = fields.PositiveNumber("revision") };
-        await ChangeAsync(context, target, fields, command);
-    }
-
-    private async Task RollBackAsync(HttpContext context, RequestTarget target)
-    {
-        RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
-        Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
-        // The prefix is required even if it is empty, so that a caller who omits the field cannot roll back all keys by
-        // accident.
-        if (!fields.Has("prefix"))
-            fields.Reject(ErrorCode.InvalidRequest, "\"prefix\" is required. Use an empty prefix to roll back all keys.");
-        command.RollBackConfig = new RollBackConfig
-        {
-            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
-        };
-        if (await RevisionParameterResolver.ReadAsync(context, gateway, fields, command.RollBackConfig.Prefix) is not { } revision)
-            return;
-        command.RollBackConfig.Revision = revision;
-        await ChangeAsync(context, target, fields, command);
-    }
-
-    private async Task ChangeAsync(HttpContext context, RequestTarget target, RequestFields fields, Command command)
-    {
-        fields.ReadGroup(gateway.Groups);
-        if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result } response)
-        {
-            await HttpResponseWriter.WriteAsync(
-                context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision, Check: Client.ReleaseCheck.Of(response)));
-        }
-    }
 
     private async Task PutAsync(HttpContext context, RequestTarget target, string key)
     {
@@ -94,7 +54,8 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         if (await HttpCommandExecutor.ExecuteAsync(context, gateway, command, fields) is { Result: var result } response)
         {
             await HttpResponseWriter.WriteAsync(
-                context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision, result.Version, Client.ReleaseCheck.Of(response)));
+                context, ResponseJsonContext.Default.WriteResultJson,
+                new(result.Revision, result.Version, Client.ReleaseCheck.Of(response), response.SecretWarning is { Length: > 0 } warning ? warning : null));
         }
     }
 
@@ -120,6 +81,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         RequestFields fields = QueryStringParser.Read(target.Query);
         if (await RevisionParameterResolver.ReadAsync(context, gateway, fields, key, isKey: true) is not { } revision)
             return;
+        bool marksSensitive = fields.Flag("sensitive") ?? false;
         Query query = new() { GetConfig = new GetConfig { Key = key, Revision = revision } };
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields) is not { } response)
             return;
@@ -131,6 +93,8 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
             context.Response.Headers["X-Coordinator-Modified-At"] = RevisionParameterResolver.TextOf(entry.ModifyUnixMs);
         if (gateway.IsSecret(key))
             context.Response.Headers["X-Coordinator-Secret"] = "true";
+        if (marksSensitive && SecretSettingDetector.IsMasked(entry))
+            context.Response.Headers["X-Coordinator-Sensitive"] = "true";
         if (entry.SessionId != 0)
             context.Response.Headers["X-Coordinator-Session"] = gateway.SessionsOf(response.Position).Format(entry.SessionId);
         if (ETagHelper.TryRespondNotModified(context, ETagHelper.OfKey(entry.ModifyRevision)))
@@ -157,20 +121,22 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
             KeysOnly = fields.Choice("values", "true", "false") == "false",
             CountOnly = fields.Choice("count", "false", "true") == "true",
             History = fields.Choice("history", "false", "true") == "true" || fields.Has("at"),
+            SkipLost = fields.Flag("skipLost") ?? false,
         };
         if (await RevisionParameterResolver.ReadAsync(context, gateway, fields, list.Prefix) is not { } revision)
             return;
         list.Revision = revision;
+        bool marksSensitive = fields.Flag("sensitive") ?? false;
         bool showsSecrets = fields.Choice("secrets", "false", "true") == "true";
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListConfig = list }, fields, showsSecrets) is { } response
             && !ETagHelper.TryRespondNotModified(context, ETagHelper.OfListing(response.Position.Revision)))
         {
             IEnumerable<ConfigEntryJson> entries = response.Entries.Select(entry =>
                 new ConfigEntryJson(gateway.SessionsOf(response.Position),
-                    entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.IsSecret(entry)));
+                    entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.IsSecret(entry), MarksSensitive: marksSensitive));
             await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.ConfigPageJson, list.CountOnly
-                ? new(Count: response.Count)
-                : new(entries, response.More));
+                ? new(Count: response.Count, Lost: LostKeysJson.Of(response))
+                : new(entries, response.More, Lost: LostKeysJson.Of(response)));
         }
     }
 
@@ -193,4 +159,5 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         && MediaTypeHeaderValue.TryParse(text, out _);
 }
 
-internal sealed record ConfigPageJson(IEnumerable<ConfigEntryJson>? Entries = null, bool? More = null, long? Count = null);
+internal sealed record ConfigPageJson(
+    IEnumerable<ConfigEntryJson>? Entries = null, bool? More = null, long? Count = null, IEnumerable<LostKeysJson>? Lost = null);

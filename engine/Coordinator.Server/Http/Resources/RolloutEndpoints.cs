@@ -172,7 +172,7 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
                 : new RolloutChangeJson(
                     change.Key, KindOf(change.Before is null, change.After is null), change.Before?.Text, Base64Of(change.Before),
                     change.After?.Text, Base64Of(change.After),
-                    Sensitive: SecretSettingDetector.Holds(change.Key, change.Before?.Text)
+                    Sensitive: SecretSettingDetector.IsMasked(change.Key, change.Before?.Text, gateway.IsDeclaredSecret(change.Key))
                         || SecretSettingDetector.Holds(change.Key, change.After?.Text) ? true : null))
             .Concat(rollout.Secrets?.Select(ToJson) ?? []);
 

@@ -6,7 +6,7 @@ using Coordinator.Server.Hosts;
 namespace Coordinator.Server.Http;
 
 /// <summary>Serves /v1/status, /health/live, /health/started and /health/ready.</summary>
-internal sealed class StatusEndpoints(ValidatingGateway gateway)
+internal sealed class StatusEndpoints(ValidatingGateway gateway, UnencryptedSecretCounter secrets)
 {
     private volatile bool _hasBeenReady;
 
@@ -26,8 +26,14 @@ internal sealed class StatusEndpoints(ValidatingGateway gateway)
 
     private bool IsReady => gateway.Gateways.All(group => group.IsReady);
 
-    private Task StatusAsync(HttpContext context) =>
-        HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.StatusJson, StatusJson.Of(GetStatus(context), IsReady, SiloWarnings.Of(context)));
+    private async Task StatusAsync(HttpContext context)
+    {
+        (GroupStatus[] groups, bool isReady) = (GetStatus(context), IsReady);
+        IReadOnlyList<SiloWarning>? warnings = SiloWarnings.Of(context);
+        if (await secrets.FindWarningAsync(groups) is { } unencrypted)
+            warnings = [.. warnings ?? [], unencrypted];
+        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.StatusJson, StatusJson.Of(groups, isReady, warnings));
+    }
 
     /// <summary>Handles the liveness check, which only shows that the process responds.</summary>
     public static Task LiveAsync(HttpContext context) =>

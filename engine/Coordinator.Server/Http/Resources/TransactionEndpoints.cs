@@ -23,7 +23,11 @@ internal sealed class TransactionEndpoints(ValidatingGateway gateway)
         Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
         command.Transaction = TransactionJsonReader.Read(fields);
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { } response)
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.TransactionResultJson, ToJson(command.Transaction, response));
+        {
+            await HttpResponseWriter.WriteAsync(
+                context, ResponseJsonContext.Default.TransactionResultJson,
+                ToJson(command.Transaction, response) with { Warning = response.SecretWarning is { Length: > 0 } warning ? warning : null });
+        }
     }
 
     private TransactionResultJson ToJson(Transaction transaction, CommandAnswer response)
@@ -44,7 +48,8 @@ internal sealed class TransactionEndpoints(ValidatingGateway gateway)
     }
 }
 
-internal sealed record TransactionResultJson(bool Succeeded, long Revision, IEnumerable<TransactionStepResultJson>? Results, ReleaseCheck? Check);
+internal sealed record TransactionResultJson(
+    bool Succeeded, long Revision, IEnumerable<TransactionStepResultJson>? Results, ReleaseCheck? Check, string? Warning = null);
 
 [OpenApiSchemaName("OperationResult")]
 internal sealed record TransactionStepResultJson(long? Version = null, ConfigEntryJson? Entry = null, long? Deleted = null);

@@ -38,6 +38,12 @@ internal static class InstanceStreamProtocol
         IEnumerable<string> parts = SecretKey.IdsOf(options.SecretKeys).Select(id => $"key {id}")
             .Concat(options.SecretPrefixes.Order(StringComparer.Ordinal).Select(prefix => $"secret {prefix}"))
             .Concat(options.CheckedPrefixes.Order(StringComparer.Ordinal).Select(prefix => $"checked {prefix}"));
+        if (options.Secrets.Configured is { } configured)
+        {
+            parts = parts.Concat(SecretKey.IdsOf(options.Secrets.DecryptionKeys).Select(id => $"configured key {id}"))
+                .Concat(options.Secrets.DeclaredPrefixes.Order(StringComparer.Ordinal).Select(prefix => $"configured secret {prefix}"))
+                .Concat(configured.CheckedPrefixes.Order(StringComparer.Ordinal).Select(prefix => $"configured checked {prefix}"));
+        }
         return ByteString.CopyFrom(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\0', parts.Prepend(Version)))));
     }
 

@@ -136,7 +136,7 @@ internal sealed class DatabaseTransportHost : SiloHost
     protected override Welcome? Welcome => _bootstrapped.Task.IsCompletedSuccessfully
         ? new Welcome { ClusterId = _bootstrapped.Task.Result.ToString(), SiloId = _name } : null;
 
-    private uint SecretKeyId => SecretKey.IdOfFirst(_options.Interfaces.SecretKeys);
+    private uint SecretKeyId => SecretKey.IdOfFirst(_options.Interfaces.Secrets.EncryptionKeys);
 
     private uint AnnouncedKeyId => RemoteInstanceFacts.Select(facts => facts.SecretKey).Prepend(SecretKeyId).FirstOrDefault(key => key != 0);
 
@@ -289,7 +289,9 @@ internal sealed class DatabaseTransportHost : SiloHost
     {
         await StopPrimaryPeersAsync();
         InstanceLink link = new(table.Connect(primary.Address!.Value), primary.Name, begins: true, _context);
-        link.Report(new SiloFacts { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel, SecretKey = SecretKeyId });
+        // A key from the configuration is announced only after it has become active.
+        Task? keyActivated = _options.Interfaces.Secrets.Pending?.Activated;
+        link.Report(DescribeSelf());
         // Record the new primary instance before starting the link. The primary sends a status update immediately, and
         // this instance accepts status updates only from the recorded primary.
         _link = link;
@@ -300,7 +302,12 @@ internal sealed class DatabaseTransportHost : SiloHost
             Task changed = table.Changed, exited = ProcessExitWatcher.NextAsync();
             if (table.PrimaryInstanceRow is not { Lives: true, HasFailed: false } now || now.Address != primary.Address || now.HasExited())
                 break;
-            await SingleThreadTaskCombinators.WhenAny(running, changed, exited, _stopped);
+            await SingleThreadTaskCombinators.WhenAny(running, changed, exited, _stopped, keyActivated ?? running);
+            if (keyActivated is { IsCompleted: true })
+            {
+                keyActivated = null;
+                link.Report(DescribeSelf());
+            }
         }
         // If the database stalled, the primary could not respond. A takeover would only prolong the outage.
         if (running.IsCompleted && !link.WasClosed && !table.Ended.IsCompleted && !table.HasStalled)
@@ -320,6 +327,8 @@ internal sealed class DatabaseTransportHost : SiloHost
             await WaitAsync(table, read);
         }
     }
+
+    private SiloFacts DescribeSelf() => new() { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel, SecretKey = SecretKeyId };
 
     private async Task StopPrimaryPeersAsync()
     {

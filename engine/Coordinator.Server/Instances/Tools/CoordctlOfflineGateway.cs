@@ -48,6 +48,8 @@ internal sealed class CoordctlOfflineGateway(InstanceDatabase database, Coordina
 
     public override async Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
     {
+        if (_peers is null && ClusterId == Guid.Empty && query.ListConfigHistory is not null)
+            return new QueryAnswer { Error = ErrorCode.InvalidRequest, Message = $"{NoCluster}." };
         if (_peers is not { } peers)
             return await _stored.QueryAsync(query, abandoned);
         GroupGateway reader = peers is { IsCompletedSuccessfully: true, Result.Ended.IsCompleted: false }

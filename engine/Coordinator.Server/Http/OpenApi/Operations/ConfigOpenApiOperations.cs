@@ -14,6 +14,8 @@ internal static class ConfigOpenApiOperations
     private static readonly OpenApiRequestField BindSession = Flag("bindSession", "Deletes the key when the session ends.");
     private static readonly OpenApiRequestField IfNoneMatch =
         Text("If-None-Match", "An ETag for a read, or * for a write that requires a missing key.").InHeader();
+    private static readonly OpenApiRequestField Sensitive = Flag("sensitive", "Marks the values that a user interface should mask.");
+    private static readonly OpenApiRequestField SkipLost = Flag("skipLost", "Skips the keys whose values at the revision are no longer retained.");
     private static readonly OpenApiRequestField RolloutId = Text("id", "The ID of the intended rollout.");
     private static readonly OpenApiRequestField[] Value = [Text("value", "The value as text."), Text("valueBase64", "The value as Base64.")];
     private static readonly OpenApiResponseBody Revised = Json<WriteResultJson>(["revision"], ["check"]);
@@ -51,7 +53,7 @@ internal static class ConfigOpenApiOperations
             .. Listing, .. AtPastRevision, Flag("values", "False omits the values."), Flag("secrets", "Includes the values of secrets."),
             Flag("count", "Returns only the number of keys."), IfNoneMatch, Flag("watch", "Streams changes."), Text("key", "Watches one key."),
             Number("from", "The revision at which a watch starts."), Flag("previous", "Adds each key's previous entry to a watch."), LastEventId,
-            Flag("history", "Allows \"after\" with a revision that is older than the watch buffer."),
+            Flag("history", "Allows \"after\" with a revision that is older than the watch buffer."), Sensitive, SkipLost,
         ],
         TooManyWatches)
     {
@@ -60,18 +62,20 @@ internal static class ConfigOpenApiOperations
     };
 
     public static readonly OpenApiRouteDescription Get = new(
-        "getConfig", "Returns a key's value with its stored content type.", new(RawMediaType), [.. AtPastRevision, .. Read, IfNoneMatch], KeyNotFound)
+        "getConfig", "Returns a key's value with its stored content type.", new(RawMediaType),
+        [.. AtPastRevision, .. Read, IfNoneMatch, Sensitive], KeyNotFound)
     {
         ResponseHeaders =
         [
             .. ReadHeaders, Number("X-Coordinator-Version", "The key's version."), Number("X-Coordinator-Create-Revision", "The revision of its creation."),
             Number("X-Coordinator-Modify-Revision", "The revision of its last change."), Time("X-Coordinator-Modified-At", "The time of its last change."),
             Flag("X-Coordinator-Secret", "Present for a secret."), Text("X-Coordinator-Session", "The session that the key is bound to."),
+            Flag("X-Coordinator-Sensitive", "With \"sensitive\", present for a value that should be masked."),
         ],
     };
 
     public static readonly OpenApiRouteDescription Put = new(
-        "putConfig", "Stores the body and its content type under a key.", Json<WriteResultJson>(["revision", "version"], ["check"]),
+        "putConfig", "Stores the body and its content type under a key.", Json<WriteResultJson>(["revision", "version"], ["check", "warning"]),
         [.. Conditions, BindSession, .. OptionalSession], WriteErrors)
     {
         HasRawBody = true,
@@ -85,8 +89,21 @@ internal static class ConfigOpenApiOperations
         [Number("revision", "The oldest revision to keep.").Required(), Group, .. OptionalSession], RevisionInFuture, Compacted);
 
     public static readonly OpenApiRouteDescription RollBack = new(
-        "rollBackConfig", "Restores the keys under a prefix.", Revised, [Prefix.Required(), .. AtPastRevision, Group, .. OptionalSession],
+        "rollBackConfig", "Restores the keys under a prefix.", Revised,
+        [Prefix.Required(), .. AtPastRevision, Group, .. OptionalSession, SkipLost, Flag("dryRun", "Only validates the restored values.")],
         [TooManyKeys, .. WriteErrors]);
+
+    public static readonly OpenApiRouteDescription History = new(
+        "listConfigHistory", "Lists the changes under a prefix or of one key, newest first.", Json<ConfigHistoryPageJson>(),
+        [
+            .. Listing.Where(field => field.Name != "after"), Text("key", "One key, instead of a prefix."), Time("from", "Omits earlier changes."),
+            Time("to", "Omits later changes."), Number("beforeRevision", "The revision of the last change of the previous page."),
+            Text("beforeKey", "The key of that change."), Flag("secrets", "Includes the values of secrets."),
+        ]);
+
+    public static readonly OpenApiRouteDescription EraseHistory = new(
+        "eraseConfigHistory", "Erases the old values of one key.", Revised, [Text("key", "The key.").Required(), Group, .. OptionalSession],
+        InvalidName, ConditionFailed);
 
     public static readonly OpenApiRouteDescription Search = new(
         "searchKeys", "Searches key names.", Json<SearchPageJson>(["keys"], ["next"]),

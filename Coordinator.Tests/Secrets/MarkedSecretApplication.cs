@@ -1,0 +1,110 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Text;
+using Coordinator.Client;
+using Coordinator.Configuration;
+using Coordinator.Tests.Integrations;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Tests.Secrets;
+
+/// <summary>
+/// An application that hosts Coordinator, stores a marked secret, and records all logs and traces. Neither the name
+/// nor the value looks like a password, so only the configured prefix protects the secret.
+/// </summary>
+internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvider, ILogger
+{
+    public const string Key = "app/vault/Db";
+    public const string Marker = "Zq7xMk4vT9wR";
+
+    /// <summary>An ordinary value, which proves that a search can find values.</summary>
+    public const string Visible = "Pl8nVu3sB5yH";
+
+    // The marker as text, as hexadecimal digits, and as Base64 at each of the three possible offsets.
+    private static readonly string[] Spellings =
+    [
+        Marker, string.Join('\0', Marker.ToCharArray()), Convert.ToHexString(Encoding.ASCII.GetBytes(Marker)),
+        .. Enumerable.Range(0, 3).Select(offset => Convert.ToBase64String(Encoding.ASCII.GetBytes(Marker.Substring(offset, 9)))),
+    ];
+
+    private readonly ActivityListener _listener;
+    private readonly WebApplication _app;
+
+    public MarkedSecretApplication(string connectionString, string folder)
+    {
+        _listener = new ActivityListener
+        {
+            ShouldListenTo = source => source.Name.StartsWith("Coordinator", StringComparison.Ordinal) || source.Name == "Microsoft.AspNetCore",
+            Sample = (ref _) => ActivitySamplingResult.AllData,
+            ActivityStopped = span => Traces.Enqueue(
+                $"{span.DisplayName} {span.StatusDescription} {string.Join(' ', span.TagObjects.Concat(span.Events.SelectMany(one => one.Tags)))}"),
+        };
+        ActivitySource.AddActivityListener(_listener);
+        string keyFile = Path.Combine(folder, "secrets.key");
+        File.WriteAllText(keyFile, Convert.ToBase64String(new byte[32]));
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions { ContentRootPath = folder });
+        builder.WebHost.UseUrls("http://127.0.0.1:0");
+        builder.Logging.ClearProviders().AddProvider(this).SetMinimumLevel(LogLevel.Trace);
+        builder.Configuration.AddInMemoryCollection(
+            [new("ConnectionStrings:shop", connectionString), new("Coordinator:Secrets:KeyFile", keyFile), new("Coordinator:Secrets:Prefixes", "app/vault/")]);
+        builder.AddCoordinator("shop", options => options.DataFolder = folder);
+        builder.Configuration.AddCoordinator("app/");
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = options.SessionTtl = TimeSpan.FromMinutes(1));
+        builder.Services.AddOptions<ShopOptions>().BindConfiguration("Shop").Validate(shop => shop.Items <= 10, "At most 10 items.");
+        _app = builder.Build();
+        _app.MapCoordinator().AllowAnonymous();
+    }
+
+    public ConcurrentQueue<string> Logs { get; } = [];
+
+    public ConcurrentQueue<string> Traces { get; } = [];
+
+    public string Address => $"{_app.Urls.Single()}/coordinator";
+
+    public CoordinatorConfiguration Stored => _app.Services.GetRequiredService<CoordinatorClient>().Configuration;
+
+    public static bool Leaks(string text) => Spellings.Any(spelling => text.Contains(spelling, StringComparison.OrdinalIgnoreCase));
+
+    public Task StartAsync() => _app.StartAsync();
+
+    /// <summary>Puts the marker into an old value, the current value and an active rollout.</summary>
+    /// <returns>The revision of the old value.</returns>
+    public async Task<long> PlantAsync()
+    {
+        if (await Stored.GetAsync("~releases/app/~release") is { } record)
+            await Stored.DeleteAsync(record.Key);
+        await Stored.PutAsync("app/Color", Visible);
+        long old = (await Stored.PutAsync(Key, $"{Marker}1")).Revision;
+        await Stored.PutAsync(Key, $"{Marker}2");
+        await Stored.RollOutAsync("app/", [new("vault:Db", $"{Marker}3")], "canary", new ReleaseOptions { SkipValidation = true });
+        return old;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _app.StopAsync();
+        await _app.DisposeAsync();
+        Dispose();
+    }
+
+    public void Dispose() => _listener.Dispose();
+
+    public ILogger CreateLogger(string categoryName) => this;
+
+    public bool IsEnabled(LogLevel logLevel) => true;
+
+    public IDisposable? BeginScope<TState>(TState state)
+        where TState : notnull
+    {
+        Logs.Enqueue($"{state}");
+        return null;
+    }
+
+    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+        Logs.Enqueue($"{formatter(state, exception)} {exception}");
+}

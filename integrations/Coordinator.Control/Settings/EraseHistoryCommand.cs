@@ -1,0 +1,58 @@
+using System.CommandLine;
+using Coordinator.Client;
+using Coordinator.Client.Machine;
+
+namespace Coordinator.Control;
+
+/// <summary>The "config erase-history" command, which removes the old values of one key.</summary>
+internal static class EraseHistoryCommand
+{
+    public static Command Build()
+    {
+        Argument<string> key = new("key") { CompletionSources = { NameCompletionProvider.Keys } };
+        Command erase = new("erase-history", "Permanently erases a key's old values, but not its current value.") { key };
+        erase.SetAction(async (parsed, cancelled) =>
+        {
+            string name = parsed.GetRequiredValue(key);
+            ConfigArgumentValidator.CheckKey(name);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            Contracts.CommandAnswer erased;
+            try
+            {
+                erased = await client.Configuration.WriteAsync(new() { CompactConfig = new() { Key = name } }, GroupRoutingKey.Of(name), cancelled);
+            }
+            // An earlier server ignores the key, and then rejects a compaction without a revision.
+            catch (CoordinatorException e) when (e.Code == Contracts.ErrorCode.InvalidRequest && !GlobalOptions.IsOffline(parsed))
+            {
+                await Console.Error.WriteLineAsync($"coordctl: nothing was erased. Upgrade all servers and run coordctl confirm-upgrade. ({e.Message})");
+                return ExitCode.No;
+            }
+            if (CommandOutputWriter.IsJson(parsed))
+                CommandOutputWriter.WriteJson(new { erased.Result.Revision });
+            else
+                Console.WriteLine(CommandOutputWriter.Printable($"The history has no old values of {name}. Existing backups are unchanged."));
+            if (await FindWarningAsync(client.Configuration, name, cancelled) is { } warning)
+                await Console.Error.WriteLineAsync($"coordctl: {warning}");
+            return ExitCode.Done;
+        });
+        return erase;
+    }
+
+    private static async Task<string?> FindWarningAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
+    {
+        try
+        {
+            return await ChangeListCommand.ReadKeyAsync(configuration, key, cancelled) switch
+            {
+                [] => "the history does not know this key. Check its spelling and case.",
+                [.., { Kind: ConfigChangeKind.Put }] => "the current value remains. To erase it too, change or delete the key and run this command again.",
+                _ => null,
+            };
+        }
+        // An administrator does not need the permission to read the key.
+        catch (CoordinatorException e)
+        {
+            return $"could not check whether the key has a current value, which would remain ({e.Code}).";
+        }
+    }
+}

@@ -1,0 +1,40 @@
+using System.CommandLine;
+using Coordinator.Client.Settings;
+
+namespace Coordinator.Control;
+
+/// <summary>Decides which values a command hides. All listings of settings pass through this class.</summary>
+/// <remarks>
+/// A terminal shows no secret without --show-secrets. Scripts depend on redirected output, so there JSON has all
+/// values, and text hides only the values that look like secrets.
+/// </remarks>
+internal sealed class SecretMask(bool hidesMarked, bool hidesLookalikes)
+{
+    public static Option<bool> Option { get; } = new("--show-secrets") { Description = "Shows secret values in listings.", Recursive = true };
+
+    /// <summary>Makes the commands of the current asynchronous flow treat captured output as a terminal.</summary>
+    internal static AsyncLocal<bool> AssumesTerminal { get; } = new();
+
+    /// <summary>Returns the mask for standard output.</summary>
+    /// <param name="isExplicitRead">Whether redirected text has all values too.</param>
+    public static SecretMask ForOutput(ParseResult parsed, bool isExplicitRead = false) =>
+        For(parsed, !Console.IsOutputRedirected, isExplicitRead || CommandOutputWriter.IsJson(parsed));
+
+    public static SecretMask ForError(ParseResult parsed) => For(parsed, !Console.IsErrorRedirected, hasAllValues: false);
+
+    /// <summary>Returns the mask for output that hides all secrets even if it is redirected.</summary>
+    public static SecretMask Strict(ParseResult parsed) => For(parsed, isTerminal: true, hasAllValues: false);
+
+    public bool Hides(string key, string? value, bool isSecret) => hidesLookalikes && SecretSettingDetector.IsMasked(key, value, isSecret && hidesMarked);
+
+    public ConfigEntryOutput Apply(ConfigEntryOutput entry) =>
+        Hides(entry.Key, entry.Text, entry.IsSecret) ? entry with { Value = null, ValueBase64 = null, Hidden = true } : entry;
+
+    public ConfigChangeOutput Apply(ConfigChangeOutput change) =>
+        change with { Before = change.Before is { } before ? Apply(before) : null, Now = change.Now is { } now ? Apply(now) : null };
+
+    private static SecretMask For(ParseResult parsed, bool isTerminal, bool hasAllValues) =>
+        parsed.GetValue(Option) ? new(hidesMarked: false, hidesLookalikes: false)
+        : isTerminal || AssumesTerminal.Value ? new(hidesMarked: true, hidesLookalikes: true)
+        : new(hidesMarked: false, hidesLookalikes: !hasAllValues);
+}
