@@ -233,11 +233,12 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             }
             return null;
         }
-        catch (Exception e) when (e is CoordinatorException or TimeoutException)
+        catch (Exception e) when (e is CoordinatorException or TimeoutException or ArgumentException)
         {
             return new ReleaseCheck([], e is ReleaseRefusedException rejected
                 ? $"The restored settings are invalid. {string.Join(' ', rejected.Refusals)}"
-                : $"The restored settings could not be validated ({(e as CoordinatorException)?.Code.ToString() ?? "timeout"}).");
+                : "The restored settings could not be validated "
+                    + $"({(e as CoordinatorException)?.Code.ToString() ?? (e is TimeoutException ? "timeout" : e.Message)}).");
         }
     }
 

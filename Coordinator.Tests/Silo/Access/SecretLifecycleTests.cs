@@ -45,6 +45,20 @@ public sealed class SecretLifecycleTests : IDisposable
     }
 
     [Fact]
+    public async Task An_unusable_key_file_does_not_end_the_encryption_of_a_cluster()
+    {
+        await using StateMachineGateway group = new();
+        await using HttpTestSilo before = await HttpTestSilo.StartAsync(group, Bind);
+        await before.SendAsync("PUT", "/v1/config/vault/a", "1");
+        File.Delete(_keyFile);
+        await using HttpTestSilo after = await HttpTestSilo.StartAsync(group, Bind);
+
+        (await after.SendAsync("PUT", "/v1/config/vault/a", "2")).AssertProblem(ErrorCode.InvalidRequest);
+        Assert.Null((await after.SendAsync("DELETE", "/v1/config/vault/a")).Code);
+        Assert.NotEqual(0u, group.Log.State.Config.Archive.Secrets.KeyId);
+    }
+
+    [Fact]
     public void Code_takes_precedence_and_its_keys_keep_encrypting_the_default_prefix()
     {
         HttpInterfaceOptions options = new() { SecretKeys = [new byte[40]], CheckedPrefixes = [] };

@@ -37,6 +37,9 @@ internal sealed class ConfiguredSecretOptions
 
     public uint KeyId { get; }
 
+    /// <summary>The ID of the key that the cluster used when this instance started, or 0.</summary>
+    public uint RecordedKeyId { get; private set; }
+
     /// <summary>The reason why the key file cannot be used, or null.</summary>
     public string? Problem { get; }
 
@@ -62,6 +65,8 @@ internal sealed class ConfiguredSecretOptions
     {
         Query query = new() { Identity = FailedRolloutCanceler.Cluster.Identity, InspectSecrets = new InspectSecrets() };
         QueryAnswer response = await group.QueryAsync(query, cancellationToken);
+        if (response.SecretPrefixes is { KeyId: not 0 and var recorded })
+            RecordedKeyId = recorded;
         Observe(response.FeatureLevel);
         // Only an earlier version rejects the query as invalid.
         return response.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : response;

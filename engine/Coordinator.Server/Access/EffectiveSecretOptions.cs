@@ -33,6 +33,9 @@ internal sealed class EffectiveSecretOptions
     /// <summary>The ID of the configured key while that key encrypts, and otherwise 0.</summary>
     public uint ConfiguredKeyId => KeysInCode is null ? Active?.KeyId ?? 0 : 0;
 
+    /// <summary>The ID of the cluster's key if the configured file is unusable, and otherwise 0.</summary>
+    public uint MissingKeyId => KeysInCode is null && Active is { Problem: not null } active ? active.RecordedKeyId : 0;
+
     /// <summary>The secret prefixes, including pending ones. They decide masking and warnings.</summary>
     public IReadOnlyList<string> DeclaredPrefixes => PrefixesInCode ?? _configuredPrefixes;
 

@@ -59,7 +59,8 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     }
 
     /// <summary>Returns the secret prefixes and the ID of the encryption key that this or another silo uses.</summary>
-    public PrefixList Describe() => new() { Prefixes = { Prefixes }, KeyId = Keys is [var own, ..] ? own.Id : others() is [var other, ..] ? other.Key : 0 };
+    public PrefixList Describe() =>
+        new() { Prefixes = { Prefixes }, KeyId = Keys is [var own, ..] ? own.Id : others() is [var other, ..] ? other.Key : Options?.MissingKeyId ?? 0 };
 
     /// <summary>Returns whether a command can write or delete a key under one of the prefixes.</summary>
     public static bool Affects(Command command, IReadOnlyList<string> some) =>
@@ -233,7 +234,8 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     public bool HasPrefix(string key) => Prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
 
     // A settings rollout can contain secret values, so it counts as secret whenever any silo has an encryption key.
-    private bool IsBelowPrefix(string key) => HasPrefix(key) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0));
+    private bool IsBelowPrefix(string key) =>
+        HasPrefix(key) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0 || Options?.MissingKeyId > 0));
 
     /// <summary>
     /// Validates a write of a secret value on a silo that has no encryption key. If another silo has a key, the result
@@ -243,6 +245,8 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         ? (ErrorCode.StorageUnavailable,
             $"This server has no encryption key and would store the secret value of {put.Key} as plaintext. "
             + $"Configure it with the key file of server {other.Silo}.")
+        : Options?.MissingKeyId > 0
+            ? (ErrorCode.InvalidRequest, $"{put.Key} was not written, because the cluster encrypts secrets and Coordinator:Secrets:KeyFile cannot be used.")
         : SecretKey.IsEncrypted(put.Value.Span)
             ? (ErrorCode.InvalidRequest, $"The value of {put.Key} cannot be stored because it begins with the bytes that mark an encrypted value.")
             : null;

@@ -9,6 +9,7 @@ internal static class StoredSecretInspector
     {
         ConfigStore store = state.Config;
         response.FeatureLevel = state.FeatureLevel;
+        response.SecretPrefixes = new PrefixList { KeyId = store.Archive.Secrets.KeyId };
         string? counted = null;
         foreach (string prefix in inspect.Prefixes.Order(StringComparer.Ordinal))
         {
