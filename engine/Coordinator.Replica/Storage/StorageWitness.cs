@@ -42,8 +42,9 @@ public sealed record StorageEvidence(StorageWitness? File)
     /// </summary>
     public bool IsShared { get; init; }
 
-    internal const string RestoreAdvice = "Fencing tokens could repeat. Block the clients, start once with Coordinator:TrustStorage = true, "
-        + "run \"coordctl snapshot save FOLDER --all\", and start with --restore FOLDER on empty databases. If no write was lost, TrustStorage suffices.";
+    internal const string RestoreAdvice = "Fencing tokens could repeat. Stop all servers, "
+        + "run \"coordctl recover rebuild FOLDER --all --rolled-back\" with --database for each database, "
+        + "and start with --restore FOLDER on empty databases. If no write was lost, start once with Coordinator:TrustStorage = true instead.";
 
     /// <summary>Whether the peer's own database has a new timeline, and no marker shows that it lost nothing.</summary>
     internal bool IsUnverified { get; init; }
