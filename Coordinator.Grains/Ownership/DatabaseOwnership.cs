@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
@@ -19,6 +20,9 @@ internal sealed class DatabaseOwnership(DatabaseOwnershipTable table, OrleansGro
     /// <summary>The time without a sign of life after which another cluster counts as stopped.</summary>
     public static readonly TimeSpan OwnerTimeout = TimeSpan.FromSeconds(15);
 
+    private const string Remedy = "To run both at once, give each its own database. To share locks and settings, host Coordinator in one "
+        + "application's silos, and connect the other application with UseOrleansClient(client => client.UseCoordinator()) and the silos' clustering.";
+
     /// <summary>The number of consecutive failed checks after which the failure is reported.</summary>
     private const int FailureThreshold = 3;
 
@@ -36,6 +40,23 @@ internal sealed class DatabaseOwnership(DatabaseOwnershipTable table, OrleansGro
 
     /// <summary>The reason why this silo waits for the ownership, or null.</summary>
     public string? Problem { get; private set; }
+
+    /// <summary>Waits while an application's silos own the database. The caller runs peers without Orleans.</summary>
+    /// <param name="notice">Receives the reason for waiting.</param>
+    public static async Task WaitForSilosAsync(ConnectionSource tables, Action<string> notice, CancellationToken stopping)
+    {
+        DatabaseOwnershipTable table = new(tables, clusterId: "", SiloAddress.Zero);
+        (List<DatabaseUsageClaim> Claims, long Since) observed = ([], 0);
+        while (await table.ReadClaimsAsync().WaitAsync(stopping) is [var owner, ..] claims)
+        {
+            if (!claims.SequenceEqual(observed.Claims))
+                observed = (claims, Stopwatch.GetTimestamp());
+            else if (Stopwatch.GetElapsedTime(observed.Since) >= OwnerTimeout)
+                await Task.WhenAll(claims.Select(table.DeleteAsync));
+            notice(Describe(owner));
+            await Task.Delay(Interval, stopping);
+        }
+    }
 
     /// <summary>Acquires the ownership, and keeps it until the token is canceled.</summary>
     /// <param name="notice">Receives the reason for waiting, or null when the wait ends.</param>
@@ -81,26 +102,28 @@ internal sealed class DatabaseOwnership(DatabaseOwnershipTable table, OrleansGro
     /// <returns>The reason why this silo must wait, or null if its cluster is the owner.</returns>
     public async Task<string?> CheckAsync()
     {
+        SiloAddress[] known = [.. silos.GetApproximateSiloStatuses().Keys];
         // Servers with a database per peer must start without any single database.
-        if (options.Membership is { HasMoved: true } || (_hasOwned && await table.TryClaimAsync()))
+        if (options.Membership is { HasMoved: true } || (_hasOwned && await table.TryClaimAsync(silos.GetActiveSilos())))
             return null;
         SiloAddress[] members = [.. silos.GetActiveSilos()];
         bool IsMember(DatabaseUsageClaim user) => user.Cluster == table.Cluster && members.Contains(SiloAddress.FromParsableString(user.Silo));
         List<DatabaseUsageClaim> claims = await table.ReadClaimsAsync(), directory = await table.ReadDirectoryAsync();
         List<DatabaseUsageClaim> others = claims.FindAll(user => user.Cluster != table.Cluster);
+        if (others.Count == 0 && !claims.Any(IsMember))
+            others = await FindNamesakesAsync(claims, known);
+        if (claims.Count == 0 && !options.OwnsMembership && await table.HasPrimaryInstanceAsync(OwnerTimeout))
+            return $"An application with AddCoordinator runs Coordinator on this database. This silo takes over when that application stops. {Remedy}";
         if (others.Count == 0 && !claims.Concat(directory).Any(IsMember))
         {
             // Remember the rows, because they disappear while the other cluster moves its peers.
             others = _listed = [.. _listed.Union(directory.Where(user => user.Cluster != table.Cluster))];
         }
         if (others is [var other, ..] && await MightRunAsync(others, members))
-        {
-            return $"The Orleans cluster \"{other.Cluster}\" runs Coordinator on this database. This cluster, \"{table.Cluster}\", takes over when "
-                + "that cluster stops. To run both at once, give them the same ClusterId or separate databases.";
-        }
+            return Describe(other);
         foreach (DatabaseUsageClaim stale in claims.Where(user => !IsMember(user)).Concat(directory.Where(user => user.Cluster != table.Cluster)))
             await table.DeleteAsync(stale);
-        if (!options.OwnsMembership && !await table.TryClaimAsync())
+        if (!options.OwnsMembership && !await table.TryClaimAsync(known))
             return "Another Orleans cluster has just claimed this database.";
         (_hasOwned, _listed) = (true, []);
         return null;
@@ -113,12 +136,36 @@ internal sealed class DatabaseOwnership(DatabaseOwnershipTable table, OrleansGro
     public async Task ReleaseAsync()
     {
         await table.ReleaseAsync();
+        if (!_hasOwned)
+            return;
         foreach (DatabaseUsageClaim claim in await table.ReadClaimsAsync())
         {
             if (claim.Cluster == table.Cluster && silos.IsDeadSilo(SiloAddress.FromParsableString(claim.Silo)))
                 await table.DeleteAsync(claim);
         }
     }
+
+    private static string Describe(DatabaseUsageClaim owner) =>
+        $"The Orleans cluster \"{owner.Cluster}\" runs Coordinator on this database. This process is not a member of that cluster, "
+        + $"and takes over when the cluster stops. {Remedy}";
+
+    /// <summary>Returns the claims of another cluster that has this cluster's ID but its own membership.</summary>
+    private async Task<List<DatabaseUsageClaim>> FindNamesakesAsync(List<DatabaseUsageClaim> claims, SiloAddress[] known)
+    {
+        List<DatabaseUsageClaim> namesakes = [];
+        foreach (DatabaseUsageClaim claim in claims)
+        {
+            SiloAddress silo = SiloAddress.FromParsableString(claim.Silo);
+            // In-memory membership also forgets this silo's killed predecessor, which must not delay the restart. A
+            // free port alone proves nothing, because a loopback address can belong to another machine.
+            if (!known.Contains(silo) && (await table.WasRenewedWithinAsync(claim, 2 * Interval) || !await IsVacatedAsync(silo)))
+                namesakes.Add(claim);
+        }
+        return namesakes;
+    }
+
+    private async Task<bool> IsVacatedAsync(SiloAddress silo) =>
+        silo.Endpoint.Equals(silos.SiloAddress.Endpoint) || await SiloPortProbe.ProbeAsync(silo.Endpoint, CancellationToken.None) == PortProbeResult.Closed;
 
     private async Task<bool> MightRunAsync(List<DatabaseUsageClaim> others, SiloAddress[] members)
     {

@@ -49,26 +49,44 @@ internal sealed class DatabaseOwnershipTable(ConnectionSource tables, string clu
         ? ExecuteAsync($"DELETE FROM {Table} WHERE {OwnClaim} AND version = $3", user.Cluster, user.Silo, heartbeat)
         : ExecuteAsync("DELETE FROM coordinator_orleans.activation WHERE cluster = $1 AND silo = $2", user.Cluster, user.Silo);
 
+    /// <summary>Returns whether a claim was renewed recently. Earlier versions do not record that time.</summary>
+    public async Task<bool> WasRenewedWithinAsync(DatabaseUsageClaim claim, TimeSpan time) => await ExecuteAsync(
+        $"SELECT key_text FROM {Table} WHERE {OwnClaim} AND payload > {TimeSql("now() - $3")}", claim.Cluster, claim.Silo, time) is not null;
+
+    /// <summary>Returns whether application instances that communicate through the database run the peers.</summary>
+    /// <remarks>The row names no primary instance during a handover, and after the last instance has stopped.</remarks>
+    public async Task<bool> HasPrimaryInstanceAsync(TimeSpan timeout) =>
+        await ExecuteAsync("SELECT coalesce(address::text, '') FROM coordinator_orleans.instance_keeper") is { } primary
+        && await ExecuteAsync(
+            "SELECT '' FROM coordinator_orleans.instance_key WHERE hash = 'primary' AND seen_at > now() - $1",
+            primary.Length > 0 ? timeout : timeout / 5) is not null;
+
     /// <summary>Creates or renews the claim of this silo.</summary>
+    /// <param name="members">The other silos of this cluster, because another cluster can have the same ID.</param>
     /// <returns>False if another cluster has a claim.</returns>
-    public async Task<bool> TryClaimAsync()
+    public async Task<bool> TryClaimAsync(params IEnumerable<SiloAddress> members)
     {
+        string[] known = [Address, .. members.Select(member => member.ToParsableString())];
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync();
         await using NpgsqlBatch batch = new(connection);
         batch.BatchCommands.Add(new($"SELECT pg_advisory_xact_lock({AdvisoryLock})"));
         batch.BatchCommands.Add(new(
             $"""
-            INSERT INTO {Table} AS claim (service, grain_type, key0, key1, key_text, version)
-            SELECT {Service}, $1, 0, 0, $2, 0 WHERE NOT EXISTS (SELECT FROM {Table} WHERE service = {Service} AND grain_type <> $1)
-            ON CONFLICT (service, grain_type, key0, key1, key_text) DO UPDATE SET version = claim.version + 1
+            INSERT INTO {Table} AS claim (service, grain_type, key0, key1, key_text, version, payload)
+            SELECT {Service}, $1, 0, 0, $2, 0, {TimeSql("now()")}
+            WHERE (SELECT bool_and(grain_type = $1) AND bool_or(key_text = ANY($3)) FROM {Table} WHERE service = {Service}) IS NOT FALSE
+            ON CONFLICT (service, grain_type, key0, key1, key_text) DO UPDATE SET version = claim.version + 1, payload = excluded.payload
             """)
         {
-            Parameters = { new() { Value = Cluster }, new() { Value = Address } },
+            Parameters = { new() { Value = Cluster }, new() { Value = Address }, new() { Value = known } },
         });
         return await tables.ObserveAsync(batch.ExecuteNonQueryAsync()) > 0;
     }
 
     public Task ReleaseAsync() => ExecuteAsync($"DELETE FROM {Table} WHERE {OwnClaim}", Cluster, Address);
+
+    /// <summary>Formats a time as text that sorts chronologically, because the other payloads are text too.</summary>
+    private static string TimeSql(string time) => $"convert_to(to_json(({time}) AT TIME ZONE 'UTC')::text, 'UTF8')";
 
     private async Task<List<DatabaseUsageClaim>> ReadAsync(string sql)
     {

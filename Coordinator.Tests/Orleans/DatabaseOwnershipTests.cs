@@ -90,7 +90,7 @@ public sealed class DatabaseOwnershipTests(PostgresServer server) : SiloScenario
         DatabaseOwnershipTable joining =
             new(tables, "blue", SiloAddress.New(new IPEndPoint(IPAddress.Loopback, FreePort.Find()), silos.SiloAddress.Generation + 1));
         Assert.Null(await blue.CheckAsync());
-        Assert.True(await dead.TryClaimAsync() && await joining.TryClaimAsync());
+        Assert.True(await dead.TryClaimAsync(silos.SiloAddress) && await joining.TryClaimAsync(silos.SiloAddress));
 
         await blue.ReleaseAsync();
         Assert.NotNull(await green.CheckAsync());

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Security.Cryptography;
+using Coordinator.Grains;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
@@ -141,6 +142,7 @@ internal sealed class InstanceSiloRunner(
             }
             direct = ReleaseAfterAsync(direct, keys, tables);
             using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping, lost);
+            await DatabaseOwnership.WaitForSilosAsync(tables, problem => report(new(problem, InstanceFailureKind.Other)), ending.Token);
             await using DatabaseTransportHost host = new(database, silo, HeartbeatTimeout, _guard.IsLostAsync, report, quiet);
             await ServeAsync(host, host.Bootstrapped, address: null, ending);
         }
