@@ -3,7 +3,6 @@ using System.Text;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
 using Coordinator.Contracts;
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Hosting;

@@ -1,6 +1,6 @@
 namespace Coordinator.Peers.Storage;
 
-/// <summary>What a host does with the database that it found, and the change that caused this decision.</summary>
+/// <summary>The action that a host takes on its database, and the change that caused it.</summary>
 internal readonly record struct StorageVerdict(StorageAction Action, StorageChange Cause = StorageChange.None);
 
 internal enum StorageAction
