@@ -1,4 +1,6 @@
 using System.Data.Common;
+using System.Net;
+using System.Net.Sockets;
 using Coordinator.Grains;
 using Coordinator.Peers.Storage;
 using Coordinator.Tests.Client;
@@ -154,6 +156,26 @@ public sealed class ConnectionSourceTests(PostgresServer server) : StorageTest(s
 
         Assert.Equal("b", await WritableHostSearch.RunAsync(["a", "b"], Probe, _ => { }).WaitAsync(WaitTimeout));
         never.SetCanceled();
+    }
+
+    [Fact]
+    public async Task A_read_only_database_is_reported_while_another_host_is_unresponsive()
+    {
+        using TcpListener unresponsive = new(IPAddress.Loopback, 0);
+        unresponsive.Start();
+        await using ConnectionSource source = Open(Server.ConnectionString(Database, $"{Server.SocketFolder},{unresponsive.LocalEndpoint}"));
+        await RunAsync(source, Backend);
+        await ExecuteAsync($"ALTER DATABASE {Database} SET default_transaction_read_only = on");
+
+        source.Reconnect();
+
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (source.Route.WriteBlocker is null && !timeout.IsCancellationRequested)
+        {
+            using CancellationTokenSource healthCheck = new(TimeSpan.FromMilliseconds(100));
+            await Assert.ThrowsAnyAsync<Exception>(() => source.OpenConnectionAsync(healthCheck.Token));
+        }
+        Assert.StartsWith("The database is read-only", source.Route.WriteBlocker, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -240,7 +240,11 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         try
         {
             using NpgsqlConnection connection = source.OpenConnection();
-            return PostgresServerState.Read(connection);
+            PostgresServerState server = PostgresServerState.Read(connection);
+            // Report the cause now, because the probe of an unresponsive host outlasts a health check.
+            if (server.IsReadOnly && host == Route.Host)
+                Route.WriteBlocker = server.WriteBlocker;
+            return server;
         }
         // Keep the current host, whose open connections still work. Another writable host could be a former primary.
         catch (PostgresException e) when (IsLoginRejected(e) && host == Route.Host)
