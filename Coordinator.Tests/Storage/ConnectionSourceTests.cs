@@ -234,6 +234,32 @@ public sealed class ConnectionSourceTests(PostgresServer server) : StorageTest(s
         }
     }
 
+    [Fact]
+    public async Task A_user_with_a_default_role_detects_a_lost_standby_and_keeps_that_role()
+    {
+        await ExecuteAsync("CREATE ROLE owning; CREATE ROLE rotated LOGIN PASSWORD 'p' IN ROLE owning; ALTER ROLE rotated SET role = owning");
+        await ExecuteAsync("CREATE SCHEMA owned AUTHORIZATION owning");
+        await using ConnectionSource source = new($"{Direct};Username=rotated;Password=p;Command Timeout=0", login: null, ConnectionProfile.Tables);
+        Assert.Equal("owning", await RunAsync(source, "SELECT current_user::text"));
+        await using NpgsqlConnection observer = await source.OpenConnectionAsync();
+        Task write;
+        await Server.ReconfigureAsync("SET synchronous_standby_names = 'lost'");
+        try
+        {
+            await Server.ExecuteAsync("CHECKPOINT");
+            write = RunAsync(source, "CREATE TABLE owned.unconfirmed ()");
+
+            using CancellationTokenSource timeout = new(WaitTimeout);
+            while (!(await PostgresServerState.ReadAsync(observer)).AwaitsStandby)
+                await Task.Delay(100, timeout.Token);
+        }
+        finally
+        {
+            await Server.ReconfigureAsync("RESET synchronous_standby_names");
+        }
+        await write.WaitAsync(WaitTimeout);
+    }
+
     private static PostgresServerState State(bool isStandby) => new(1, true, true, isStandby, IsReadOnly: isStandby, AwaitsStandby: false);
 
     private static ConnectionSource Open(string connectionString) => new(connectionString, login: null, ConnectionProfile.Heartbeats);

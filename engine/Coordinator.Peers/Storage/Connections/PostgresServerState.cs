@@ -34,8 +34,10 @@ internal sealed record PostgresServerState(long StartedAt, bool IsDirect, bool D
     }
 
     // A backend keeps waiting for the standby after its client has given up, and a role can see its own backends.
+    // They belong to the login role, so a default role, as rotating users have, is suspended for this transaction.
     private static string Sql(NpgsqlConnection connection) =>
         $"""
+        DO $$ BEGIN SET LOCAL ROLE NONE; END $$;
         SELECT {PostgresSessionConfigurator.ServerStart}, {PostgresSessionConfigurator.IsOwnBackend(connection)},
             coalesce(current_setting('client_connection_check_interval', true), '0') <> '0',
             pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,
