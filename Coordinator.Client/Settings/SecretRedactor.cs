@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text.Encodings.Web;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Primitives;
@@ -36,7 +37,8 @@ internal static partial class SecretRedactor
         : Credential().Matches(secret)
             .Where(part => !part.Groups["name"].Success || SecretSettingDetector.Holds(part.Groups["name"].Value, null))
             .Select(part => part.Groups["value"].Value.Trim()).Append(secret.Trim())
-            .SelectMany(value => (string[])[value, Uri.UnescapeDataString(value), Uri.EscapeDataString(value)]).Distinct();
+            .SelectMany(value => (string[])[value, Uri.UnescapeDataString(value), Uri.EscapeDataString(value), JavaScriptEncoder.Default.Encode(value)])
+            .Distinct();
 
     /// <summary>Removes the secrets, and parts of them that the message quotes.</summary>
     public static string Redact(string message, IEnumerable<string> secrets)

@@ -10,6 +10,7 @@ public sealed class SecretRedactorTests
     [InlineData("Redis", "cache:6379,password=hunter2,ssl=true", "AUTH hunter2 failed.", "AUTH *** failed.")]
     [InlineData("Broker", "amqp://shop:p%40ss@mq/", "Wrong p@ss.", "Wrong ***.")]
     [InlineData("Maps:ApiKey", "a+b/c=", "GET /?k=a%2Bb%2Fc%3D failed.", "GET /?k=*** failed.")]
+    [InlineData("Maps:ApiKey", "a+b/c=", """Sent {"k":"a\u002Bb/c="}.""", """Sent {"k":"***"}.""")]
     [InlineData("Db", "Password=ab;CdEfGhIj=", "Unknown keyword 'cdefghij'.", "Unknown keyword '***'.")]
     [InlineData("Shop:City", "Geneva", "No shop in 'Geneva'.", "No shop in 'Geneva'.")]
     public void Secrets_and_their_credentials_are_removed_and_other_text_is_kept(string key, string value, string message, string expected)
