@@ -24,6 +24,8 @@ public sealed class OptionShapeTests
     [InlineData(typeof(List<Holder<string>>), """[{"Value":"a"},"a"]""", Rejected)]
     [InlineData(typeof(List<Guarded>), """[{"Port":-1}]""", Rejected)]
     [InlineData(typeof(List<Dictionary<string, int>>), """[{"a":1,"b":"many"}]""", Rejected)]
+    [InlineData(typeof(Pair<Dictionary<string, Pair<int>>>), """{"Value":{"a":7},"Number":7}""", Unvalidated)]
+    [InlineData(typeof(Pair<List<Pair<int>>>), """{"Value":{"a":7},"Number":7}""", Unvalidated)]
     [InlineData(typeof(Guarded), """{"Port":7,"Fixed":7}""", Unvalidated)]
     [InlineData(typeof(Guarded), """{"Port":"0x10","time_limit":"0:0:5"}""", Validated)]
     [InlineData(typeof(HashSet<DayOfWeek>), """["monday","Monday",2]""", Validated)]

@@ -16,6 +16,7 @@ internal sealed class BoundOptionsIndex
 
     private readonly Dictionary<string, ValueSet> _byMember = new(StringComparer.OrdinalIgnoreCase);
     private readonly ValueSet _all = new();
+    private readonly HashSet<string> _collections = new(StringComparer.OrdinalIgnoreCase);
     private readonly HashSet<object> _visited = new(ReferenceEqualityComparer.Instance);
     private readonly HashSet<string> _readNames;
 
@@ -34,10 +35,16 @@ internal sealed class BoundOptionsIndex
 
     /// <summary>
     /// Returns whether a member with the setting's name has its value. If no member has that name, the application
-    /// assigns the setting in code, and any member counts.
+    /// assigns the setting in code, and any member counts. For an entry of a collection, only its items count.
     /// </summary>
-    public bool Contains(string path, string value) =>
-        _byMember.GetValueOrDefault(SettingPath.Split(path).LastOrDefault(segment => !IsIndex(segment)) ?? "", _all).Contains(value);
+    public bool Contains(string path, string value)
+    {
+        string[] segments = SettingPath.Split(path);
+        int name = Array.FindLastIndex(segments, segment => !IsIndex(segment));
+        return _byMember.TryGetValue(name < 0 ? "" : segments[name], out ValueSet? values)
+            ? values.Contains(value)
+            : (name > 0 && _collections.Contains(segments[name - 1]) ? _byMember[segments[name - 1]] : _all).Contains(value);
+    }
 
     private void Add(string member, object? value, int depth)
     {
@@ -54,6 +61,8 @@ internal sealed class BoundOptionsIndex
         }
         if (value is string or Uri or DateTime or DateTimeOffset or TimeSpan or byte[] || !_visited.Add(value))
             return;
+        if (value is IEnumerable)
+            _collections.Add(member);
         foreach ((string name, object? child) in Attempt(() => ChildrenOf(value).ToArray()) ?? [])
             Add(IsIndex(name) ? member : name, child, depth + 1);
     }
