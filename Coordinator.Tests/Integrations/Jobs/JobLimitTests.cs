@@ -47,6 +47,30 @@ public sealed class JobLimitTests : JobTest
     }
 
     [Fact]
+    public async Task A_queued_run_keeps_its_place_when_its_report_times_out()
+    {
+        Work.Do = Work.UntilReportedAsync;
+        JobInstance one = await StartWithAsync("one", services =>
+        {
+            services.Configure<CoordinatorClientOptions>(client => client.SessionTtl = 5 * Minute);
+            services.Configure<BackgroundWorkOptions>(work => work.MaxConcurrentRuns = 1);
+            services.AddScheduledJob<WorkingJob>("first", job => job.Schedule = "5 0 * * * *");
+            // Only a job with this policy reports that its run is queued.
+            services.AddScheduledJob<WorkingJob>("second", job => (job.Schedule, job.OnMissedRuns) = ("15 0 * * * *", MissedRuns.Skip));
+            services.AddScheduledJob<WorkingJob>("third", job => job.Schedule = "17 0 * * * *");
+        });
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+        Cluster.Disconnect(one.Client);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+        Cluster.Reconnect(one.Client);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(20));
+        Work.End();
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+
+        Assert.Equal(["first", "second", "third"], Work.Runs.Select(run => run.Name));
+    }
+
+    [Fact]
     public async Task Skipped_times_are_reported_as_ranges_with_their_reasons()
     {
         Work.Do = Work.UntilReportedAsync;

@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 using Coordinator.Hosting.Planning;
 using Microsoft.Extensions.Logging;
@@ -99,7 +100,7 @@ internal sealed class JobLoop(
         NextJobAction step = state.Next(time.GetUtcNow());
         if (info is null || step.Due is null)
         {
-            await ReportDueTimesAsync(stopping);
+            await ReportDueTimesAsync(withdrawn: stopping, stopping);
             state.Failure = null;
             await JobDueTimeWaiter.UntilAsync(step.At, changed, time, stopping);
             return;
@@ -166,18 +167,45 @@ internal sealed class JobLoop(
                 warnAt = DateTimeOffset.MaxValue;
             }
             state.Queue(step);
-            await ReportDueTimesAsync(stopping);
+            if (!await TryReportWhileQueuedAsync(slot, stopping))
+                continue;
             DateTimeOffset? next = state.NextAfter(step.Due!.Value, now, now);
             await JobDueTimeWaiter.UntilAsync(next < warnAt ? next.Value : warnAt, Task.WhenAny(slot, changed), time, stopping);
         }
     }
 
+    /// <summary>Reports due times without giving up the job's place in the queue.</summary>
+    /// <returns><see langword="false"/> if the slot was granted first, or if the report must be repeated.</returns>
+    private async Task<bool> TryReportWhileQueuedAsync(Task slot, CancellationToken stopping)
+    {
+        using CancellationTokenSource withdrawal = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        Task reporting = ReportDueTimesAsync(withdrawal.Token, stopping);
+        // The request for the run carries its own report, so a granted slot does not wait for an unsent report.
+        if (await Task.WhenAny(reporting, slot) != reporting)
+            await withdrawal.CancelAsync();
+        try
+        {
+            await reporting;
+            return true;
+        }
+        catch (OperationCanceledException) when (withdrawal.IsCancellationRequested && !stopping.IsCancellationRequested)
+        {
+            return false;
+        }
+        catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && ErrorCodeClassifier.IsTransient(rejected.Code)))
+        {
+            JobLog.NotReached(log, LogLevel.Debug, state.Name, e.Message);
+            await slot.WaitAsync(_pause.NextDelayAfter(e), time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return false;
+        }
+    }
+
     private bool CanRequest(NextJobAction step) => step.Due is not null && state.IsEnabled && followers.IsFollowing(state);
 
-    private async Task ReportDueTimesAsync(CancellationToken stopping)
+    private async Task ReportDueTimesAsync(CancellationToken withdrawn, CancellationToken stopping)
     {
         DueTimeReport? report = followers.AcceptsReports(client.Jobs) ? state.FindUnreported(time.GetUtcNow()) : null;
-        if (report is not null && await followers.ReportAsync(client.Jobs, state, report, stopping))
+        if (report is not null && await followers.ReportAsync(client.Jobs, state, report, withdrawn, stopping))
             LogSkipped(report);
     }
 

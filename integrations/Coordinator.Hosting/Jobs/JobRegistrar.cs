@@ -66,9 +66,11 @@ internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogge
         !_reportRejectedAt.TryGetValue(ofClient, out long at) || time.GetElapsedTime(at) >= UpgradeCheckInterval;
 
     /// <summary>Reports due times, and returns whether the cluster recorded skipped times.</summary>
-    public async Task<bool> ReportAsync(CoordinatorJobs ofClient, LocalJobState state, DueTimeReport report, CancellationToken stopping)
+    /// <param name="withdrawn">Cancels the report only while it waits behind other requests.</param>
+    public async Task<bool> ReportAsync(
+        CoordinatorJobs ofClient, LocalJobState state, DueTimeReport report, CancellationToken withdrawn, CancellationToken stopping)
     {
-        using IDisposable slot = await _requests.EnterAsync(stopping);
+        using IDisposable slot = await _requests.EnterAsync(withdrawn);
         try
         {
             return AcceptsReports(ofClient) && await ofClient.ReportAsync(state.Name, report, stopping);
