@@ -198,6 +198,7 @@ public partial class CoordinatorConfiguration
     }
 
     /// <summary>Rolls back like <see cref="RollBackAsync"/>, but leaves the keys with lost values unchanged.</summary>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<long> RollBackRetainedAsync(string prefix, long revision, CancellationToken cancellationToken)
     {
         Command command = new() { RollBackConfig = new RollBackConfig { Prefix = prefix, Revision = revision, SkipLost = true } };

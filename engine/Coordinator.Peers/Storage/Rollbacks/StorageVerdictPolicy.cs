@@ -4,7 +4,7 @@ namespace Coordinator.Peers.Storage;
 /// Decides for every host whether a database is the one that the host left (safety rules 1 and 4). The detectors only
 /// report evidence.
 /// </summary>
-/// <remarks>Invariants: the decisions are pure, and a missing marker never causes a rejection or a quarantine.</remarks>
+/// <remarks>Invariants: the decisions are pure, and a missing marker never causes a rejection or quarantine.</remarks>
 internal static class StorageVerdictPolicy
 {
     /// <summary>Decides whether a host is allowed to run the cluster that it found, or to create one.</summary>
