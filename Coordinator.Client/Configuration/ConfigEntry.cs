@@ -92,6 +92,6 @@ public sealed record ConfigEntry
         ModifiedAt = TimeOf(entry.ModifyUnixMs),
         SessionId = entry.SessionId == 0 ? null : entry.SessionId,
         Position = LogPosition.Of(position),
-        IsSecret = entry.Secret,
+        IsSecret = Settings.ReceivedSecrets.Note(entry),
     };
 }

@@ -40,10 +40,10 @@ internal static partial class SecretRedactor
             .SelectMany(value => (string[])[value, Uri.UnescapeDataString(value), Uri.EscapeDataString(value), JavaScriptEncoder.Default.Encode(value)])
             .Distinct();
 
-    /// <summary>Removes the secrets, and parts of them that the message quotes.</summary>
+    /// <summary>Removes the given secrets, those that a client has read, and quoted parts of both.</summary>
     public static string Redact(string message, IEnumerable<string> secrets)
     {
-        string[] all = [.. secrets.OrderByDescending(secret => secret.Length)];
+        string[] all = [.. secrets.Concat(ReceivedSecrets.All()).OrderByDescending(secret => secret.Length)];
         foreach (string secret in all.Where(secret => secret.Length >= MinUnquotedLength))
             message = message.Replace(secret, Hidden, StringComparison.Ordinal);
         return RedactQuoted(message, quoted => all.Any(secret =>

@@ -5,6 +5,18 @@ namespace Coordinator.Tests.Client;
 
 public sealed class SecretRedactorTests
 {
+    [Fact]
+    public void A_secret_that_a_client_has_read_is_removed_without_a_configuration_source()
+    {
+        Receive("""{"Blue":"k7-Qx91-read"}""", isSecret: true);
+        Receive("k7-Qx92-public", isSecret: false);
+
+        Assert.Equal("*** is not k7-Qx92-public.", SecretRedactor.Redact("k7-Qx91-read is not k7-Qx92-public.", []));
+
+        static void Receive(string value, bool isSecret) =>
+            Coordinator.Client.ConfigEntry.Of(new() { Key = "vault/a", Value = Google.Protobuf.ByteString.CopyFromUtf8(value), Secret = isSecret }, null);
+    }
+
     [Theory]
     [InlineData("ConnectionStrings:shop", "Host=db;Database=shop;Password='a;b c'", "No \"shop\" for a;b c.", "No \"shop\" for ***.")]
     [InlineData("Redis", "cache:6379,password=hunter2,ssl=true", "AUTH hunter2 failed.", "AUTH *** failed.")]

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
@@ -34,6 +35,13 @@ internal static class FailureSummaryFormatter
         return Shorten(string.Join(Arrow, outer.Append(root)), maxBytes) + trace;
     }
 
+    /// <summary>Returns an exception for a log entry, which is a redacted copy if it quotes a secret.</summary>
+    [return: NotNullIfNotNull(nameof(fault))]
+    public static Exception? Redact(Exception? fault, IServiceScopeFactory scopes) =>
+        fault?.ToString() is { } text && Redact(text, scopes) is var redacted && redacted != text
+            ? new RedactedException(Redact(fault.Message, scopes), redacted)
+            : fault;
+
     /// <summary>Removes the secrets of the application's configuration from a message.</summary>
     public static string Redact(string message, IServiceScopeFactory scopes)
     {
@@ -42,10 +50,10 @@ internal static class FailureSummaryFormatter
             using IServiceScope scope = scopes.CreateScope();
             return SecretRedactor.Redact(message, SecretRedactor.SecretsOf(scope.ServiceProvider.GetService<IConfiguration>()));
         }
-        // The work has outlived its host, so the secrets are unknown.
+        // The work has outlived its host, so only the secrets that were read from the cluster are known.
         catch (ObjectDisposedException)
         {
-            return SecretRedactor.Hidden;
+            return SecretRedactor.Redact(message, []);
         }
     }
 
@@ -62,5 +70,10 @@ internal static class FailureSummaryFormatter
             kept.Append(shown);
         }
         return kept.ToString();
+    }
+
+    private sealed class RedactedException(string message, string text) : Exception(message)
+    {
+        public override string ToString() => text;
     }
 }

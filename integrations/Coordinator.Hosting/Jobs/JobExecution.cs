@@ -130,13 +130,15 @@ internal sealed class JobExecution(
     {
         RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureSummaryFormatter.Of(fault, scopes, span) };
         bool isBlocked = FormerHolderErrorMarker.Find(fault) is not null;
-        JobLog.Failed(log, fault, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked));
+        JobLog.Failed(log, FailureSummaryFormatter.Redact(fault, scopes),
+            _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked));
         return failed;
     }
 
     private RunResult Lose(Exception? fault)
     {
-        JobLog.Lost(log, fault, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.FencingToken, AfterLoss);
+        JobLog.Lost(log, FailureSummaryFormatter.Redact(fault, scopes),
+            _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.FencingToken, AfterLoss);
         return new RunResult { Outcome = RunOutcome.Lost };
     }
 

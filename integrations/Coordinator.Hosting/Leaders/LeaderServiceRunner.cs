@@ -78,7 +78,7 @@ internal sealed class LeaderServiceRunner<TService>(
                     continue;
                 state.Failed(FailureSummaryFormatter.Of(fault, scopes), time.GetElapsedTime(campaigned));
                 TimeSpan next = pause.NextDelayWithJitter();
-                LeaderServiceLog.Failed(log, fault, state.Name, DurationFormat.Of(next));
+                LeaderServiceLog.Failed(log, FailureSummaryFormatter.Redact(fault, scopes), state.Name, DurationFormat.Of(next));
                 await Task.Delay(next, time, stopping.Token);
             }
         }
@@ -136,7 +136,7 @@ internal sealed class LeaderServiceRunner<TService>(
         }
         catch (Exception e) when (IsOver())
         {
-            LeaderServiceLog.FailedToEnd(log, e, state.Name);
+            LeaderServiceLog.FailedToEnd(log, FailureSummaryFormatter.Redact(e, scopes), state.Name);
         }
         catch (Exception e)
         {

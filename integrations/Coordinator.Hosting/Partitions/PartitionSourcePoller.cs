@@ -122,7 +122,7 @@ internal sealed class PartitionSourcePoller(
         // The source is application code, which can throw any exception.
         catch (Exception e)
         {
-            return new(null, $"failed with {FailureSummaryFormatter.Of(e, scopes).TrimEnd('.')}.", e);
+            return new(null, $"failed with {FailureSummaryFormatter.Of(e, scopes).TrimEnd('.')}.", FailureSummaryFormatter.Redact(e, scopes));
         }
     }
 

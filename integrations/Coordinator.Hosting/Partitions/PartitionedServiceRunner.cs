@@ -210,7 +210,7 @@ internal sealed class PartitionedServiceRunner<TService>(
                 PartitionLog.Stopped(_partitionLog, stopped.Partition, state.Name, stopped.Reason);
                 break;
             case PartitionMemberEvent.Failed failed:
-                PartitionLog.Failed(_partitionLog, failed.Exception, failed.Partition, state.Name);
+                PartitionLog.Failed(_partitionLog, FailureSummaryFormatter.Redact(failed.Exception, scopes), failed.Partition, state.Name);
                 break;
             case PartitionMemberEvent.IgnoresCancellation overdue:
                 PartitionLog.IsOverdue(_partitionLog, overdue.Partition, state.Name, DurationFormat.Of(Current.StopTimeout));
