@@ -29,8 +29,14 @@ public sealed class CategoriesTests
         type =>
         {
             Assert.Contains(("Category", "Long"), TraitsOf(type));
-            Assert.Contains(type.GetCustomAttributesData(), attribute => attribute.ConstructorArguments is [{ Value: AvailabilityRuns.Name }]);
+            Assert.Contains(
+                type.GetCustomAttributesData().Concat(type.BaseType!.GetCustomAttributesData()),
+                attribute => attribute.ConstructorArguments is [{ Value: AvailabilityRuns.Name }]);
         });
+
+    [Fact]
+    public void Extended_classes_declare_Long_themselves_so_that_the_default_run_skips_them() => Assert.All(
+        Classes.Where(type => TraitsOf(type).Contains(("Category", "Extended"))), type => Assert.Contains(("Category", "Long"), TraitsOf(type)));
 
     [Fact]
     public void Tests_that_start_server_processes_have_the_Processes_category() => Assert.All(

@@ -49,6 +49,7 @@ public sealed class OptionShapeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Generated_shapes_are_validated_exactly_if_the_binder_keeps_every_value()
     {
         HashSet<string> verdicts = [];
