@@ -2,9 +2,10 @@ namespace Coordinator.Client.Partitions;
 
 /// <summary>
 /// Keeps the partitions that must leave a member running until a successor waits for their locks. A successor requests
-/// locks only as fast as it starts their work, and thereby sets the pace. This class is pure. Invariant: no partition
-/// stays in the queue for longer than the timeout.
+/// locks only as fast as it starts their work, and thereby sets the pace. This class is pure. Invariant: the queue is
+/// empty at the latest when the timeout has elapsed since the member began to stop.
 /// </summary>
+/// <remarks>A running member has no deadline, because stopping a partition early would only leave it unowned.</remarks>
 internal sealed class PartitionHandoverQueue(TimeSpan timeout)
 {
     /// <summary>If the awaited locks of a service do not change for this long, no successor is taking any.</summary>
@@ -15,15 +16,18 @@ internal sealed class PartitionHandoverQueue(TimeSpan timeout)
     private readonly HashSet<string> _waiting = [];
     private readonly List<string> _ready = [];
     private IReadOnlySet<string> _awaited = new HashSet<string>();
-    private TimeSpan? _endsAt;
-    private TimeSpan _stallsAt, _pollAt;
-    private bool _isPolling;
+    private TimeSpan? _endsAt, _stallsAt;
+    private TimeSpan _pollAt;
+    private bool _isPolling, _isStopping;
 
     public TimeSpan NextDue { get; private set; } = TimeSpan.MaxValue;
 
     public void Add(string partition) => _waiting.Add(partition);
 
     public bool Remove(string partition) => _waiting.Remove(partition);
+
+    /// <summary>Reports that the member is stopping. The time spent on earlier moves does not count.</summary>
+    public void Stop() => (_isStopping, _stallsAt) = (true, null);
 
     /// <summary>Ends the wait of all partitions.</summary>
     public void Flush()
@@ -50,14 +54,15 @@ internal sealed class PartitionHandoverQueue(TimeSpan timeout)
     /// <summary>Returns the partitions to stop now.</summary>
     public string[] Advance(TimeSpan now, List<PartitionMemberAction> steps)
     {
-        if (_endsAt is null)
-            (_endsAt, _stallsAt) = (now + timeout, now + StallTimeout);
-        NextDue = _endsAt < _stallsAt ? _endsAt.Value : _stallsAt;
+        if (_isStopping)
+            _endsAt ??= now + timeout;
+        _stallsAt ??= now + StallTimeout;
+        NextDue = _endsAt < _stallsAt ? _endsAt.Value : _stallsAt.Value;
         if (NextDue <= now)
             Flush();
         if (_waiting.Count == 0)
         {
-            (_endsAt, NextDue) = (null, TimeSpan.MaxValue);
+            (_stallsAt, NextDue) = (null, TimeSpan.MaxValue);
         }
         else if (!_isPolling && _pollAt <= now)
         {

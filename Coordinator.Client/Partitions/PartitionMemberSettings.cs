@@ -22,8 +22,8 @@ internal sealed record PartitionMemberSettings
     public int ServiceIndex { get; init; } = -1;
 
     /// <summary>
-    /// The longest time for which a leaving partition keeps running until its successor is ready. Unless the value is
-    /// zero, the host must report the start of each partition's work.
+    /// The longest time for which a stopping member waits until successors are ready. Unless the value is zero, the
+    /// host must report the start of each partition's work.
     /// </summary>
     public TimeSpan HandoverTimeout { get; init; }
 

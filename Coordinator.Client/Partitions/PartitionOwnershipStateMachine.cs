@@ -100,6 +100,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
 
     public void Stop()
     {
+        Handovers.Stop();
         foreach (Slot slot in _slots.Values.OrderBy(slot => slot.Name, StringComparer.Ordinal).ToArray())
             Drop(slot, PartitionStopReason.Stopping);
     }

@@ -56,6 +56,7 @@ public sealed class PartitionHandoverTests
     {
         PartitionHandoverQueue queue = new(20 * Second);
         queue.Add("left over");
+        queue.Stop();
         int seconds = 0;
         for (; seconds < 60 && queue.Advance(seconds * Second, []) is []; seconds++)
         {
@@ -64,6 +65,25 @@ public sealed class PartitionHandoverTests
                 queue.Observed(awaited, seconds * Second);
         }
         Assert.Equal(expectedSeconds, seconds);
+    }
+
+    [Theory]
+    [InlineData(15)]
+    [InlineData(60)]
+    public void Moves_to_a_slow_successor_have_no_deadline_and_do_not_shorten_a_later_stop(int stopsAt)
+    {
+        PartitionHandoverQueue queue = new(20 * Second);
+        queue.Add("last in line");
+        int seconds = 0;
+        for (; seconds < 100; seconds++)
+        {
+            if (seconds == stopsAt)
+                queue.Stop();
+            if (queue.Advance(seconds * Second, []) is not [])
+                break;
+            queue.Observed(new HashSet<string> { $"{seconds}" }, seconds * Second);
+        }
+        Assert.Equal(stopsAt + 20, seconds);
     }
 
     private Task RunAsync(TestCluster cluster, int count, CancellationToken exit)
