@@ -55,8 +55,10 @@ public sealed class ProjectDependencyTests
         },
         {
             // coordctl shares the operator commands with the server executable, and can run an application's peer.
-            "integrations/Coordinator.Control", ["Coordinator.Client", "Coordinator.Configuration", "Coordinator.Installation", "Coordinator.Server"],
-            ["Cronos", "Spectre.Console", "System.CommandLine"]
+            // It computes the due times of jobs with the same code as an application.
+            "integrations/Coordinator.Control",
+            ["Coordinator.Client", "Coordinator.Configuration", "Coordinator.Hosting", "Coordinator.Installation", "Coordinator.Server"],
+            ["Spectre.Console", "System.CommandLine"]
         },
         {
             "integrations/Coordinator.Configuration", ["Coordinator.Client"],
@@ -128,6 +130,14 @@ public sealed class ProjectDependencyTests
         IEnumerable<string> referenced = inAssembly.Assembly.GetReferencedAssemblies().Select(name => name.Name!);
         Assert.Empty(referenced.Except(allowed));
     }
+
+    [Fact]
+    public void No_package_compiles_the_source_files_of_another_project() => Assert.All(RepositoryRoot.Projects, folder =>
+    {
+        XDocument file = XDocument.Load(Path.Combine(folder, Path.GetFileName(folder) + ".csproj"));
+        if (file.Descendants("IsPackable").Any(packable => packable.Value == "true"))
+            Assert.DoesNotContain(file.Descendants("Compile"), item => item.Attribute("Include")?.Value.StartsWith("..", StringComparison.Ordinal) == true);
+    });
 
     [Fact]
     public void Every_project_folder_is_listed_in_the_solution()
