@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Server.Orleans;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -53,6 +54,24 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
         Assert.Equal((true, 2, 2), (store.HasMoved, moved.Version.Version, moved.Members.Count));
         Assert.Equal(
             peer.ActivationId, (await store.Find("b")!.UseAsync(source => new PeerGrainDirectory(source, Cluster).Lookup(peer.GrainId)))?.ActivationId);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_starting_silo_finds_the_generations_of_its_endpoint_before_and_after_the_move(bool hasMoved)
+    {
+        MembershipStoreLocator store = (await JoinAsync(1)).Store;
+        if (hasMoved)
+            await store.MoveAsync(default);
+        store = (await JoinAsync(2)).Store;
+        SiloAddress listed = Address(2);
+
+        StoredSiloGenerations stored = await StoredSiloGenerations.ReadAsync(_databases["a"], new() { Membership = store }, default);
+
+        Assert.Equal(listed.Generation + 1, stored.Choose(listed.Endpoint, fromClock: 0));
+        Assert.Equal(listed.Generation + 9, stored.Choose(listed.Endpoint, listed.Generation + 9));
+        Assert.Equal(0, stored.Choose(new IPEndPoint(IPAddress.IPv6Loopback, 1), fromClock: 0));
     }
 
     [Fact]

@@ -118,6 +118,8 @@ internal sealed class OrleansHost : SiloHost
         string connectionString, ServerOptions options, OrleansHostOptions orleans, Uri? url, ClusterRestore? restore,
         Action<SiloHost> serve, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
+        StoredSiloGenerations generations = await StoredSiloGenerations.ReadAsync(connectionString, orleans, cancellationToken);
+        orleans = orleans with { Configure = orleans.Configure + generations.AddTo };
         IPAddress address = orleans.Address!;
         SiloPorts ports = SiloPorts.Choose(
             options.DataFolder, orleans.ListensEverywhere ? ListenAddressParser.AnyOf(address) : address, orleans.SiloPort, orleans.GatewayPort,
