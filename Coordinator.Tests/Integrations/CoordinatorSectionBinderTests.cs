@@ -17,9 +17,11 @@ public sealed class CoordinatorSectionBinderTests(PostgresServer server) : InApp
     private const int Ignored = 4524;
 
     [Fact]
-    public async Task Unusable_values_and_a_different_mode_of_an_existing_cluster_cause_only_warnings()
+    public async Task Unusable_values_and_a_mode_that_conflicts_with_code_cause_only_warnings()
     {
-        await PutAsync(await StartAsync(), "1");
+        HostApplicationBuilder first = Builder();
+        first.Services.Configure<InstanceOptions>(options => options.UseConnections(InstanceConnections.Direct));
+        await PutAsync(await StartAsync(first), "1");
         using TcpListener used = new(IPAddress.Loopback, 0);
         used.Start();
         using NotedLogs logs = new();

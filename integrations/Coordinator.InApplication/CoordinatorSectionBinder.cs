@@ -82,7 +82,7 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
         if (Reader.Number(nameof(options.Port), 0, 0, IPEndPoint.MaxPort) is > 0 and var port && options.Port == 0)
             (options.Port, options.IsPortFromConfiguration) = (port, true);
         InstanceConnections connections = Reader.Choice(nameof(options.Connections), (InstanceConnections)(-1), "Direct or ThroughDatabase");
-        options.InitialConnections = Enum.IsDefined(connections) ? connections : null;
+        options.ConfiguredConnections = Enum.IsDefined(connections) ? connections : null;
         if (Reader.OptionalText(nameof(options.Address)) is not { } text)
             return;
         // A stale value would make this instance unreachable, and a forwarded address is indistinguishable from one.

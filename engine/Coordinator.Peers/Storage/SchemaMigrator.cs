@@ -44,7 +44,7 @@ internal static class SchemaMigrator
     /// Returns the lowest feature level among the current snapshots of the peers. The feature level in a snapshot is up
     /// to date, because each peer takes a snapshot when its group's feature level is raised.
     /// </summary>
-    private static async Task<int> ReadLevelAsync(NpgsqlConnection connection)
+    public static async Task<int> ReadLevelAsync(NpgsqlConnection connection)
     {
         await using var read = new NpgsqlCommand(
             """

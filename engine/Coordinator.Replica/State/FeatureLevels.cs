@@ -185,6 +185,9 @@ public static class FeatureLevels
     /// <summary>The level from which every application reads the options for secrets from its configuration.</summary>
     internal const int ConfiguredSecrets = 13;
 
+    /// <summary>The level from which an application's configuration can switch the cluster's connection mode.</summary>
+    internal const int ConfiguredConnections = 13;
+
     /// <summary>The level from which an old transaction in the database does not slow down a peer's writes.</summary>
     internal const int PeerRowGenerations = 12;
 

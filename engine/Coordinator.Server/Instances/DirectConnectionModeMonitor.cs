@@ -102,12 +102,10 @@ internal sealed class DirectConnectionModeMonitor(
 
     private void ReportUnreachable(IPEndPoint unreachable)
     {
+        string advice = UnreachableInstanceAdvice.For(own, unreachable);
         if (!unreachable.Equals(_logged))
-            InstanceLogMessages.DoesNotReach(log, own.ToString(), unreachable.Address.ToString(), unreachable.Port);
+            InstanceLogMessages.DoesNotReach(log, own.ToString(), unreachable.Address.ToString(), unreachable.Port, advice);
         _logged = unreachable;
-        report(new InstanceFailure(
-            $"This instance cannot reach the running instance at {unreachable.Address}. Allow TCP connections from {own} to its port {unreachable.Port}, "
-            + "or set the Connections option to ThroughDatabase in all instances.",
-            InstanceFailureKind.Other));
+        report(new InstanceFailure($"This instance cannot reach the running instance at {unreachable.Address}. {advice}", InstanceFailureKind.Other));
     }
 }

@@ -13,10 +13,8 @@ internal sealed record InstanceFailure(string Message, InstanceFailureKind Kind)
     {
         // The outer messages name the options of the standalone server.
         StartupException { ExitCode: ExitCode.NoPostgres, InnerException: { } cause } => Of(cause),
-        StartupException { ExitCode: ExitCode.AddressUnavailable } => new(
-            $"{(e.InnerException ?? e).Message} If each instance reaches the database through its own proxy, set options.Address in AddCoordinator to "
-            + "the address at which other instances can reach this instance.",
-            InstanceFailureKind.Other),
+        StartupException { ExitCode: ExitCode.AddressUnavailable } =>
+            new($"{(e.InnerException ?? e).Message} {UnreachableInstanceAdvice.ForLocalAddress}", InstanceFailureKind.Other),
         StartupException { ExitCode: ExitCode.GroupNotStarted } => new(e.Message, InstanceFailureKind.ClusterRejected),
         DatabaseRefusedException => new(e.Message, InstanceFailureKind.DatabaseRejected),
         PostgresException { SqlState: PostgresErrorCodes.InvalidPassword or PostgresErrorCodes.InvalidAuthorizationSpecification } =>

@@ -28,10 +28,9 @@ internal static partial class InstanceLogMessages
     public static partial void IsNotReady(ILogger log, string time);
 
     [LoggerMessage(4503, LogLevel.Warning,
-        "This instance ({Own}) cannot reach the running instance at {Address}, and locks and settings may be unavailable here. "
-        + "Allow TCP connections from here to its port {Port}, or set its Address and Port options in AddCoordinator. "
-        + "If instances cannot connect to each other, set the Connections option to ThroughDatabase in all of them (see docs/guides/in-application.md)")]
-    public static partial void DoesNotReach(ILogger log, string own, string address, int port);
+        "This instance ({Own}) cannot reach the running instance at {Address}, port {Port}, and locks and settings may be unavailable here. "
+        + "{Advice} See docs/guides/in-application.md")]
+    public static partial void DoesNotReach(ILogger log, string own, string address, int port, string advice);
 
     [LoggerMessage(4501, LogLevel.Warning, "Locks and settings are unavailable in this instance. It keeps trying to join the cluster. Reason: {Why}")]
     public static partial void TakesNoPart(ILogger log, string why);
@@ -79,6 +78,9 @@ internal static partial class InstanceLogMessages
         "This instance uses the stored mode ThroughDatabase, because its Connections option was only assigned the default that was read from it. "
         + "To switch all instances to direct connections, call UseConnections(InstanceConnections.Direct) on the options")]
     public static partial void KeepsStoredMode(ILogger log);
+
+    [LoggerMessage(4527, LogLevel.Information, "This instance selected the connection mode ThroughDatabase for all instances, because {Reason}")]
+    public static partial void SelectsThroughDatabase(ILogger log, string reason);
 
     [LoggerMessage(4524, LogLevel.Warning, "A configuration value is ignored. {Why}")]
     public static partial void SettingIgnored(ILogger log, string why);

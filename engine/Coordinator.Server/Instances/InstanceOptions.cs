@@ -93,7 +93,10 @@ public sealed class InstanceOptions
     /// for a missing key. <see cref="UseConnections"/> always sets the option.
     /// </para>
     /// </remarks>
-    /// <value>The default is <see cref="InstanceConnections.Direct"/>, which is the mode of a new cluster.</value>
+    /// <value>
+    /// The default is <see cref="InstanceConnections.Direct"/>, which is the mode of a new cluster except on Azure App
+    /// Service, Cloud Run and Heroku.
+    /// </value>
     public InstanceConnections Connections
     {
         get
@@ -112,8 +115,11 @@ public sealed class InstanceOptions
         }
     }
 
-    /// <summary>The mode in the configuration, which applies only to a new cluster.</summary>
-    internal InstanceConnections? InitialConnections { get; set; }
+    /// <summary>The mode in the configuration, which applies only if code selects no mode.</summary>
+    internal InstanceConnections? ConfiguredConnections { get; set; }
+
+    /// <summary>Reads an environment variable, by which a hosting platform identifies itself.</summary>
+    internal Func<string, string?> ReadEnvironment { get; init; } = Environment.GetEnvironmentVariable;
 
     /// <summary>The value that was assigned to <see cref="Connections"/>, or null if there is none.</summary>
     internal InstanceConnections? ChosenConnections { get; private set; }

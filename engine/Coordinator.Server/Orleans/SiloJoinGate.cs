@@ -90,11 +90,15 @@ internal sealed class SiloJoinGate(
         return IPAddress.IsLoopback(own.SiloAddress.Endpoint.Address) && !isLoopback && signs.IsElsewhere(silo) ? NotReached(own.SiloAddress, silo) : null;
     }
 
-    private static StartupException NotReached(SiloAddress silo, SiloAddress by) => new(
-        ExitCode.AddressUnavailable,
-        $"Servers {silo.Endpoint} and {by.Endpoint} belong to the same cluster, but the second cannot reach the first"
-        + (IPAddress.IsLoopback(silo.Endpoint.Address)
-            ? ". A loopback address is reachable only from its own machine. Start the first server with an address that the "
-                + "other servers can reach: --listen http://ADDRESS:PORT, or Coordinator:Orleans:Endpoint."
-            : ", because both have the same address. Start each server with its own address (Coordinator:Orleans:Endpoint)."));
+    /// <summary>The inner exception has the cause without a server's options, which an application lacks.</summary>
+    private static StartupException NotReached(SiloAddress silo, SiloAddress by)
+    {
+        bool isLoopback = IPAddress.IsLoopback(silo.Endpoint.Address);
+        string cause = $"{silo.Endpoint} and {by.Endpoint} belong to the same cluster, but the second cannot reach the first"
+            + (isLoopback ? ". A loopback address is reachable only from its own machine." : ", because both have the same address.");
+        string remedy = isLoopback
+            ? "Start the first server with an address that the other servers can reach: --listen http://ADDRESS:PORT, or Coordinator:Orleans:Endpoint."
+            : "Start each server with its own address (Coordinator:Orleans:Endpoint).";
+        return new(ExitCode.AddressUnavailable, $"Servers {cause} {remedy}", new InvalidOperationException($"The instances at {cause}"));
+    }
 }

@@ -86,7 +86,8 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
 
     /// <summary>Switches all instances to communication through the database.</summary>
     /// <param name="overridesDirect">Whether to switch even if another instance has chosen direct connections.</param>
-    public static Task BeginAsync(NpgsqlConnection connection, bool overridesDirect, CancellationToken cancellationToken) => ChangeAsync(
+    /// <returns>Whether the mode changed.</returns>
+    public static Task<bool> BeginAsync(NpgsqlConnection connection, bool overridesDirect, CancellationToken cancellationToken) => ChangeAsync(
         connection,
         $"""
         WITH overridden AS ({InstanceKeyTable.RevokeDirectSql})
