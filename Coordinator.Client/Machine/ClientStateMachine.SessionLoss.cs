@@ -57,8 +57,10 @@ internal sealed partial class ClientStateMachine
     {
         for (int i = _sessions.Count - 1; i >= 0; i--)
         {
-            if (_sessions[i].IsAlive && _sessions[i].Lifetime!.IsOver(_clock.Now))
-                Abandon(_sessions[i], _sessions[i].Lifetime!.GetEndReason(_clock.Now, "No keep-alive was confirmed before the session's deadline."));
+            if (_sessions[i] is not { IsAlive: true, Lifetime: { } lifetime } session || !lifetime.IsOver(_clock.Now))
+                continue;
+            Abandon(session, _clock.DescribePause(lifetime, "session", session.Ttl, "the SessionTtl option")
+                ?? lifetime.GetEndReason(_clock.Now, "No keep-alive was confirmed before the session's deadline."));
         }
     }
 

@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Client.Machine;
 
 /// <summary>
@@ -7,6 +9,7 @@ namespace Coordinator.Client.Machine;
 internal sealed class ClientStateMachineClock(ClientStateMachineOptions options, DualClockTimestamp now)
 {
     private TimeSpan _wallAhead;
+    private TimeSpan _lastStep;
 
     // The time at which the next timer tick is due, and the last time that a tick arrived late. A late tick indicates
     // that the client process was paused.
@@ -33,11 +36,23 @@ internal sealed class ClientStateMachineClock(ClientStateMachineOptions options,
     public void Advance(DualClockTimestamp now)
     {
         TimeSpan monotonic = Later(now.Monotonic, Monotonic);
+        _lastStep = monotonic - Monotonic;
         Now = now with { Monotonic = monotonic };
         if (_tickDue != TimeSpan.MaxValue && monotonic - _tickDue > options.MaxLate)
             _inTimeSince = monotonic;
         _tickDue = TimeSpan.MaxValue;
     }
+
+    /// <summary>
+    /// Returns the reason for a loss if the process was paused just now for long enough to end the lifetime, and
+    /// otherwise null. A running client has a tick at least every two thirds of a lifetime, because it renews earlier.
+    /// </summary>
+    /// <param name="subject">The session or the lease, as the message names it.</param>
+    /// <param name="option">The setting that determines <paramref name="ttl"/>.</param>
+    public string? DescribePause(GuaranteedValidityPeriod lifetime, string subject, TimeSpan ttl, string option) => _lastStep <= lifetime.Validity * 0.7
+        ? null
+        : $"The process was paused for about {DurationFormat.Of(_lastStep)}, which is longer than the {subject}'s TTL of {DurationFormat.Of(ttl)} allows. "
+            + $"If a debugger paused it, increase {option} while you debug, for example to 00:10:00.";
 
     /// <summary>Records the time at which the next tick is requested.</summary>
     public TimeSpan RequestTick(TimeSpan due) => _tickDue = due;

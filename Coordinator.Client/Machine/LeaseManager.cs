@@ -153,7 +153,8 @@ internal sealed class LeaseManager(
         {
             if (lease.Lifetime.IsOver(clock.Now))
             {
-                Abandon(lease, lease.Lifetime.GetEndReason(clock.Now, "No renewal was confirmed before the lease's deadline."));
+                string? pause = lease.IsRenewed ? clock.DescribePause(lease.Lifetime, "lease", lease.Ttl, "that TTL") : null;
+                Abandon(lease, pause ?? lease.Lifetime.GetEndReason(clock.Now, "No renewal was confirmed before the lease's deadline."));
                 continue;
             }
             lease.IsRenewalDue = true;

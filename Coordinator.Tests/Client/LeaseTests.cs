@@ -13,6 +13,21 @@ public sealed class LeaseTests
     private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
     private readonly ClientStateMachineHost _host = new();
 
+    [Theory]
+    [InlineData(true, "The process was paused")]
+    [InlineData(false, "No renewal")]
+    public void A_lost_lease_is_blamed_on_a_pause_only_if_the_process_was_paused(bool isPaused, string expected)
+    {
+        Grant();
+
+        if (isPaused)
+            _host.Pass(Ttl);
+        else
+            _host.PassTicking(Ttl);
+
+        Assert.StartsWith(expected, Assert.Single(_host.Logged.OfType<ClientDiagnosticEvent.LeaseLost>()).Reason, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void A_lease_is_requested_without_a_session_and_its_TTL_counts_from_the_send_time()
     {

@@ -25,6 +25,29 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
+    public void A_loss_after_a_pause_names_the_pause_and_the_option_to_set_while_debugging()
+    {
+        _host.AcquireNow();
+
+        _host.Pass(TimeSpan.FromSeconds(45));
+
+        Assert.Equal(
+            "The process was paused for about 45 s, which is longer than the session's TTL of 10 s allows. "
+            + "If a debugger paused it, increase the SessionTtl option while you debug, for example to 00:10:00.",
+            Assert.Single(_host.Logged.OfType<ClientDiagnosticEvent.SessionLost>()).Reason);
+    }
+
+    [Fact]
+    public void A_loss_in_an_outage_is_not_blamed_on_a_pause()
+    {
+        _host.AcquireNow();
+
+        _host.PassTicking(ClientStateMachineHost.Ttl);
+
+        Assert.StartsWith("No keep-alive", Assert.Single(_host.Logged.OfType<ClientDiagnosticEvent.SessionLost>()).Reason, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void The_session_deadline_counts_from_the_first_attempt_when_session_creation_is_retried()
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(60)));
