@@ -40,7 +40,7 @@ internal sealed class StoredSiloGenerations(IReadOnlyList<SiloAddress> listed)
         }
     }
 
-    /// <summary>Returns the clock's generation, unless the endpoint already has that generation or a later one.</summary>
+    /// <summary>Returns the clock's generation, or the one after the endpoint's latest if that is higher.</summary>
     public int Choose(IPEndPoint endpoint, int fromClock)
     {
         int generation = fromClock;
