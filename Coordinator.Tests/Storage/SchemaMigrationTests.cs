@@ -124,6 +124,17 @@ public sealed class SchemaMigrationTests(PostgresServer server) : StorageTest(se
     }
 
     [Fact]
+    public async Task A_subscriber_that_followed_the_warning_can_migrate_after_it_has_replaced_the_publisher()
+    {
+        await OpenAsync();
+        await ExecuteAsync(SchemaMigrations.Steps[BatchVersion].SubscriberChange!.Split('"')[1]);
+
+        await TakeAllStepsAsync();
+
+        Assert.Equal(SchemaMigrations.Version, await VersionAsync());
+    }
+
+    [Fact]
     public async Task A_published_table_stays_writable_if_its_replica_identity_named_the_previous_key()
     {
         await OpenAsync();

@@ -186,6 +186,7 @@ internal static class SchemaMigrations
     // - An older write transaction is running. PostgreSQL would ignore the new index until that transaction ends.
     // - The table is locked, for example by pg_dump. Writes would queue behind the step.
     // - The index takes too long to build, because an old snapshot has bloated the table. Writes would time out.
+    // A former logical subscriber can already have the column.
     private const string Version8 =
         """
         SET LOCAL lock_timeout = '100ms';
@@ -203,7 +204,7 @@ internal static class SchemaMigrations
         END $$;
 
         ALTER TABLE coordinator.peer
-            ADD COLUMN generation bigint NOT NULL DEFAULT 0,
+            ADD COLUMN IF NOT EXISTS generation bigint NOT NULL DEFAULT 0,
             DROP CONSTRAINT peer_pkey,
             ADD PRIMARY KEY (group_id, peer_id, generation);
 
