@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
 using Coordinator.Peers.Storage;
@@ -227,6 +228,23 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         await Task.WhenAll(paused.Post(socket, 7, [1]), paused.Post(socket, 8, [1])).WaitAsync(timeout.Token);
         Assert.True((await socket.ReceiveAsync(new byte[8], timeout.Token)).IsClosed);
         Assert.True(socket.WasClosed);
+    }
+
+    [Fact]
+    public async Task An_instance_does_not_wait_for_the_heartbeat_of_its_own_closed_connection()
+    {
+        InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
+        await using (ConnectionSource tables = database.OpenTables())
+            await OrleansTables.InstallAsync(tables, CancellationToken.None);
+        await ExecuteAsync("INSERT INTO coordinator_orleans.instance_keeper (one) VALUES (true)");
+        PrimaryHeartbeatMonitor own = new(WaitTimeout, () => false), other = new(WaitTimeout, () => false);
+        Task<MessageTableTransport> OpenAsync(PrimaryHeartbeatMonitor monitor) => MessageTableTransport.OpenAsync(database, _ => { }, monitor, default);
+        await using (MessageTableTransport closed = await OpenAsync(own))
+            Assert.True(await closed.TakeAsync(closed.PrimaryInstanceRow!, SiloNameTimeoutCodec.Append("web-1", WaitTimeout), CancellationToken.None));
+
+        await using MessageTableTransport reconnected = await OpenAsync(own), challenger = await OpenAsync(other);
+
+        Assert.Equal((true, false), (reconnected.PrimaryInstanceRow!.HasFailed, challenger.PrimaryInstanceRow!.HasFailed));
     }
 
     private Task<IHost> StartAsync(NotedLogs? logs, InstanceConnections connections, string? connectionString = null)
