@@ -129,7 +129,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
             }
             catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && !ErrorCodeClassifier.IsPermanent(rejected.Code)))
             {
-                await Task.Delay(backoff.NextDelay(), _time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(backoff.NextDelayAfter(e), _time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

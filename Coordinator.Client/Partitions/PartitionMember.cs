@@ -124,7 +124,7 @@ internal sealed class PartitionMember
             catch (Exception e) when (IsRequestFailure(e))
             {
                 Report(e);
-                await Task.Delay(backoff.NextDelayWithJitter(), _groups.Clock.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(backoff.NextDelayAfter(e), _groups.Clock.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

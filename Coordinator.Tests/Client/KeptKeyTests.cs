@@ -97,12 +97,27 @@ public sealed class KeptKeyTests
         KeptKey here = new(configuration, () => client.SessionId, cluster.Time, "nodes/7", "a", revision: 1);
         await cluster.AdvanceAsync(4 * Long);
         Assert.Equal(isTriedAgain, !here.Kept.IsCompleted);
-        Assert.InRange(configuration.Watches, 1, 10);
+        Assert.InRange(configuration.Watches, 1, 12);
 
         configuration.Watch = null;
         await cluster.AdvanceAsync(Long);
         Assert.Equal(isTriedAgain, await client.Configuration.GetAsync("nodes/7") is not null);
         await here.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task A_kept_key_returns_promptly_after_a_long_outage()
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient client = cluster.CreateClient("node");
+        Unreliable configuration = new(client.Configuration) { Watch = new CoordinatorTimeoutException("No response.") };
+        await using KeptKey here = new(configuration, () => client.SessionId, cluster.Time, "nodes/7", "a", revision: 1);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(40));
+
+        configuration.Watch = null;
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+
+        Assert.NotNull(await client.Configuration.GetAsync("nodes/7"));
     }
 
     /// <summary>

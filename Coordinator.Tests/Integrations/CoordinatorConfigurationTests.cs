@@ -571,6 +571,21 @@ public sealed class CoordinatorConfigurationTests(InProcessGroupFixture group) :
 
     [Fact]
     [Trait("Category", "Slow")]
+    public async Task The_delay_between_attempts_to_load_the_settings_does_not_grow_during_an_outage()
+    {
+        await using LinkRelay relay = group.Relay(isUp: false);
+        using Built configuration = Build("outage", InProcessGroupFixture.AddressOf(relay), options =>
+        {
+            (options.Optional, options.StartTimeout) = (true, TimeSpan.FromMilliseconds(100));
+            options.ConfigureClient = client => client.RequestTimeout = TimeSpan.FromMilliseconds(100);
+        });
+
+        // With delays that double from one second, seven attempts would outlast the timeout.
+        await UntilAsync(() => _log.Lines.Count(line => line.Id == 4304) >= 7).WaitAsync(WaitTimeout);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_local_copy_of_the_settings_is_preferred_over_an_outdated_server_without_a_quorum()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");

@@ -1,6 +1,6 @@
 using Coordinator.Client;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
-using Coordinator.Hosting;
 
 namespace Coordinator.Tests.Integrations;
 

@@ -286,6 +286,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         await WhenServedAsync().ConfigureAwait(false);
         while (!_stopping.IsCancellationRequested)
         {
+            Exception? failure = null;
             try
             {
                 if (revision == 0)
@@ -315,9 +316,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             catch (Exception e)
             {
                 ConfigurationProviderLogMessages.Interrupted(_log, _prefix, e.Message);
-                revision = 0;
+                (revision, failure) = (0, e);
             }
-            await Task.Delay(backoff.NextDelay(), CancellationToken.None).ConfigureAwait(false);
+            await Task.Delay(backoff.NextDelayAfter(failure), CancellationToken.None).ConfigureAwait(false);
         }
     }
 

@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 using Coordinator.Hosting.Planning;

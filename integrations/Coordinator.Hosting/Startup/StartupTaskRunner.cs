@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;

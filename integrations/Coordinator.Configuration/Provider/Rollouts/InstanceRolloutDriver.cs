@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
+using Coordinator.Client.Connection;
 using Coordinator.Client.Rollouts;
 using Coordinator.Client.Settings;
 using Coordinator.Contracts;
@@ -302,6 +303,7 @@ internal sealed class InstanceRolloutDriver
         await Reporter.WhenAccepted.WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stopping.IsCancellationRequested)
         {
+            Exception? failure = null;
             try
             {
                 (ConfigSnapshot snapshot, string prefix) = await ReadAsync(_configuration, ReadConsistency.Linearizable, stopping).ConfigureAwait(false);
@@ -330,8 +332,9 @@ internal sealed class InstanceRolloutDriver
             catch (Exception e)
             {
                 ConfigurationProviderLogMessages.ReleasesNotRead(_log, _prefix, e.Message);
+                failure = e;
             }
-            await Task.Delay(backoff.NextDelay(), stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(backoff.NextDelayAfter(failure), stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

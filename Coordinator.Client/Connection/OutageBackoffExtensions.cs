@@ -1,10 +1,9 @@
-using Coordinator.Client;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 
-namespace Coordinator.Hosting;
+namespace Coordinator.Client.Connection;
 
-/// <summary>Makes leader services, jobs and startup tasks resume promptly after an outage of any length.</summary>
+/// <summary>Makes background work, settings and watches resume promptly after an outage of any length.</summary>
 internal static class OutageBackoffExtensions
 {
     private static readonly TimeSpan MaxOutageDelay = TimeSpan.FromSeconds(1);
@@ -13,7 +12,7 @@ internal static class OutageBackoffExtensions
     /// Returns the delay before a failed request is repeated. Only a rejection gets a long delay. During an outage, the
     /// request itself waits in the client, which limits its own connection attempts.
     /// </summary>
-    public static TimeSpan NextDelayAfter(this ExponentialBackoff backoff, Exception failure)
+    public static TimeSpan NextDelayAfter(this ExponentialBackoff backoff, Exception? failure)
     {
         bool isOutage = failure is TimeoutException or CoordinatorException { Code: ErrorCode.SessionNotFound }
             || (failure is CoordinatorException { Code: not (ErrorCode.Overloaded or ErrorCode.TooManyOpenRequests) } rejected
