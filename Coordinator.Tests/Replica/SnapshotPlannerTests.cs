@@ -44,8 +44,10 @@ public sealed class SnapshotPlannerTests
     [InlineData(Mebibyte, 10_000, 2, true)]
     [InlineData(Mebibyte, 9_999, 3_600, false)]
     [InlineData(Mebibyte, 49_999, 1, false)]
-    [InlineData(32 * Mebibyte, 16_384, 2, true)]
-    [InlineData(32 * Mebibyte, 16_383, 3_600, false)]
+    [InlineData(20 * Mebibyte, 40_960, 2, true)]
+    [InlineData(20 * Mebibyte, 40_959, 3_600, false)]
+    [InlineData(100 * Mebibyte, 83_200, 2, true)]
+    [InlineData(100 * Mebibyte, 83_199, 3_600, false)]
     public void Limiting_the_replay_makes_a_snapshot_due_early_but_not_often(long lastBytes, int entries, int seconds, bool isDue)
     {
         SnapshotPlanner planner = new(

@@ -34,6 +34,8 @@ return args switch
     [LockBenchmarkApp.Command, .. string[] rest] => await LockBenchmarkApp.RunAsync(rest),
     ["takeover", .. string[] rest] => await TakeoverBenchmark.RunAsync(rest),
     [TakeoverBenchmarkApp.Command, .. string[] rest] => TakeoverBenchmarkApp.Run(rest),
+    ["snapshots", .. string[] rest] => await SnapshotCostBenchmark.RunAsync(rest),
+    ["footprint", "start", .. string[] rest] => await StartupCostBenchmark.RunAsync(rest),
     ["footprint", .. string[] rest] => await FootprintBenchmark.RunAsync(rest),
     [FootprintBenchmarkApp.Command, .. string[] rest] => await FootprintBenchmarkApp.RunAsync(rest),
     ["partitions", .. string[] rest] => await PartitionsBenchmark.RunAsync(rest),
@@ -87,6 +89,10 @@ static int Usage()
           takeover [ROW]... [--rounds N]           effect of a killed, paused or starved application instance on another instance's
                                                    locks; N rounds (default 3); rows, or prefixes of them: kill-standby, kill-primary,
                                                    starve, half-core, ttl2-kill, ttl2-pause, ttl3-kill and ttl3-pause
+          snapshots [--rounds N]                   WAL of 100000 in-application locks with and without 20 MB of settings, and N takeovers
+                                                   (default 3) with the longest log; --baseline FOLDER adds another build of this program
+          footprint start [--rounds N]             CPU time to an application's first lock, in N rounds (default 5); each --baseline FOLDER
+                                                   adds another build of this program
           footprint [--seconds N]                  connections, statements, spans, CPU, memory and restart time of an application with
                                                    AddCoordinator and with DistributedLock.Postgres, idle for N seconds (default 60);
                                                    --baseline FOLDER adds another build of this program

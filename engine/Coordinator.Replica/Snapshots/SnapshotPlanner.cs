@@ -14,8 +14,14 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     /// <summary>The number of entries that a new process replays in about a third of a second.</summary>
     private const long ShortReplayEntries = 10_000;
 
-    /// <summary>Limits what early snapshots of a large state add to the database's writes.</summary>
+    /// <summary>The snapshot bytes that early snapshots add per entry, which is twice an entry's own WAL.</summary>
+    private const long SnapshotBytesPerEntry = 512;
+
+    /// <summary>The same limit for a state so large that the lower limit would delay a takeover too much.</summary>
     private const long MaxSnapshotBytesPerEntry = 2 * 1024;
+
+    /// <summary>The additional entries that the lower limit can leave to replay, which takes under a second.</summary>
+    private const long MaxExtraReplayEntries = 32_000;
 
     /// <summary>Leaves most CPU time to a burst of requests, whose replay then still takes under a second.</summary>
     private const long MinEarlyIntervalUs = 2_000_000;
@@ -41,8 +47,11 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     public void LimitReplay(long nowUs)
     {
         _earlyFromUs ??= nowUs + MinEarlyIntervalUs;
-        _isRequested |= nowUs >= _earlyFromUs && _entries >= Math.Max(ShortReplayEntries, _lastBytes / MaxSnapshotBytesPerEntry);
+        _isRequested |= nowUs >= _earlyFromUs && _entries >= EarlyEntries;
     }
+
+    private long EarlyEntries => Math.Max(
+        ShortReplayEntries, Math.Min(_lastBytes / SnapshotBytesPerEntry, (_lastBytes / MaxSnapshotBytesPerEntry) + MaxExtraReplayEntries));
 
     public void Applied(in Entry entry)
     {

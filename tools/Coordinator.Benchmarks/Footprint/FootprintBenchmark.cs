@@ -35,11 +35,13 @@ internal static class FootprintBenchmark
         return await StopSignals.RunAsync(stopped => RunAsync(seconds, baseline, stopped));
     }
 
+    /// <summary>Gives the applications .NET's default in hexadecimal, because this program never spins.</summary>
+    public static void UseDefaultSpinLimit() => Environment.SetEnvironmentVariable(SpinLimit, Environment.GetEnvironmentVariable(SpinLimit) ?? "46");
+
     private static async Task RunAsync(int seconds, string? baseline, CancellationToken stopped)
     {
         Console.WriteLine(MachineDescription.Description);
-        // This program disables thread pool spinning. Give the applications the .NET default, in hexadecimal.
-        Environment.SetEnvironmentVariable(SpinLimit, Environment.GetEnvironmentVariable(SpinLimit) ?? "46");
+        UseDefaultSpinLimit();
         // Keep the thread of the tiered compiler for an hour, so that its CPU time can be read.
         Environment.SetEnvironmentVariable("DOTNET_TC_BackgroundWorkerTimeoutMs", "36EE80");
         await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Security.Cryptography;
 using Coordinator.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -62,6 +63,7 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
                 return "held";
             case ["probe"]:
                 await CycleAsync("probe");
+                _isProbeEnding = false;
                 _probe = ProbeAsync();
                 return "probing";
             case ["report"]:
@@ -74,6 +76,11 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
             case ["load", var seconds]:
                 await LoadAsync(Seconds(seconds));
                 return "loaded";
+            case ["fill", var megabytes]:
+                await FillAsync(int.Parse(megabytes, CultureInfo.InvariantCulture));
+                return "filled";
+            case ["locks", var count]:
+                return (await CycleManyAsync(int.Parse(count, CultureInfo.InvariantCulture))).ToString(CultureInfo.InvariantCulture);
             case ["starve", var seconds]:
                 Starve(Seconds(seconds));
                 return "starved";
@@ -123,6 +130,20 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
                 await CycleAsync("load");
         }));
     }
+
+    /// <summary>Acquires and releases uncontended locks, and returns the fencing token of the last one.</summary>
+    private async Task<long> CycleManyAsync(int count)
+    {
+        await Parallel.ForAsync(1, count, new ParallelOptions { MaxDegreeOfParallelism = LoadWorkers }, async (_, _) => await CycleAsync("load"));
+        await using LockHandle last = await AcquireAsync("load/last");
+        return last.FencingToken;
+    }
+
+    /// <summary>Stores settings of 10 kB each, which PostgreSQL cannot compress.</summary>
+    private Task FillAsync(int megabytes) => Parallel.ForAsync(
+        0, megabytes * 100, new ParallelOptions { MaxDegreeOfParallelism = LoadWorkers },
+        async (key, canceled) => await client.Configuration.PutAsync(
+            $"settings/{key}", Convert.ToBase64String(RandomNumberGenerator.GetBytes(7_500)), cancellationToken: canceled));
 
     /// <summary>Blocks every thread that the pool has or adds, and returns when the time has passed.</summary>
     private static void Starve(TimeSpan duration)

@@ -44,7 +44,7 @@ internal sealed record TakeoverScenario(string Name, string Description, Func<Ta
     /// <exception cref="NotSupportedException">This machine cannot run the row.</exception>
     public async Task<TakeoverResult> RunAsync(PostgresPrimaryStandbyPair database, double phase, CancellationToken stopped)
     {
-        await using TakeoverAppProcessPair pair = await TakeoverAppProcessPair.StartAsync(database, Ttl, IsIsolated, stopped);
+        await using TakeoverAppProcessPair pair = await TakeoverAppProcessPair.StartAsync(database, Ttl, IsIsolated, program: null, stopped);
         await Task.Delay(SettleTime + TimeSpan.FromSeconds(phase * (Ttl ?? 0) / 3), stopped);
         await pair.FindPrimaryAsync(stopped);
         return await MeasureAsync(pair).WaitAsync(MaxRound, stopped);

@@ -1,0 +1,101 @@
+using System.Globalization;
+using Coordinator.Benchmarks.Compare;
+using Coordinator.Benchmarks.Locks;
+using Coordinator.Benchmarks.Soak;
+using Npgsql;
+
+namespace Coordinator.Benchmarks.Takeover;
+
+/// <summary>
+/// Measures both sides of the snapshot interval of application instances: the WAL that locks write, and a takeover just
+/// before the next snapshot, when the log is longest.
+/// </summary>
+internal static class SnapshotCostBenchmark
+{
+    private const int Locks = 100_000;
+    private const int BatchLocks = 500;
+    private const int SettingsMegabytes = 20;
+    private static readonly NumberOption Rounds = NumberOption.Rounds with { Default = 3, Min = 0 };
+
+    /// <summary>The time after the start of an instance in which its startup work ends.</summary>
+    private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(2.5);
+
+    public static async Task<int> RunAsync(string[] args)
+    {
+        if (!BaselineOption.TryTake(ref args, out string? baseline) || Rounds.Parse("snapshots", args) is not { } rounds)
+            return 2;
+        return await StopSignals.RunAsync(async stopped =>
+        {
+            Console.WriteLine(MachineDescription.Description);
+            Console.WriteLine($"Two instances, {Locks:N0} locks, 100 at a time. The stall is the median of {rounds} takeovers, followed by each takeover.");
+            await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
+            await MeasureAsync(database, program: null, megabytes: 0, rounds: 0, stopped);
+            await MeasureAsync(database, program: null, SettingsMegabytes, rounds, stopped);
+            if (baseline is not null)
+                await MeasureAsync(database, baseline, SettingsMegabytes, rounds, stopped);
+        });
+    }
+
+    private static async Task MeasureAsync(PostgresPrimaryStandbyPair database, string? program, int megabytes, int rounds, CancellationToken stopped)
+    {
+        await using TakeoverAppProcessPair pair = await TakeoverAppProcessPair.StartAsync(database, ttl: null, isIsolated: false, program, stopped);
+        await pair.FindPrimaryAsync(stopped);
+        await pair.Primary.RequestAsync($"fill {megabytes}");
+        // The settings reach the snapshot only when the first snapshot is due.
+        long filledAt = await LockAsync(pair, stopped);
+        while (megabytes > 0 && await ReadSnapshotIndexAsync(pair, stopped) < filledAt)
+            await LockAsync(pair, stopped);
+
+        DatabaseUsage before = await DatabaseUsage.ReadAsync([pair.ConnectionString], stopped);
+        HashSet<long> snapshots = [await ReadSnapshotIndexAsync(pair, stopped)];
+        for (int locks = 0; locks < Locks; locks += BatchLocks)
+        {
+            await LockAsync(pair, stopped);
+            snapshots.Add(await ReadSnapshotIndexAsync(pair, stopped));
+        }
+        DatabaseUsage after = await DatabaseUsage.ReadAsync([pair.ConnectionString], stopped);
+        Console.Write($"{(program is null ? "This build" : "Baseline"),-12}{megabytes,3} MB of settings: "
+            + $"{(after.WalBytes - before.WalBytes) / 1e6,4:N0} MB of WAL, {snapshots.Count - 1,2} snapshots");
+        if (rounds > 0)
+        {
+            long interval = snapshots.Order().Zip(snapshots.Order().Skip(1), (earlier, later) => later - earlier).Min();
+            double[] stalls = new double[rounds];
+            for (int round = 0; round < rounds; round++)
+                stalls[round] = await TakeOverAsync(pair, interval, stopped);
+            Console.Write($" at least {interval:N0} entries apart, longest stall {BenchmarkTargetResult.Median(stalls):F2} s "
+                + $"({string.Join(' ', stalls.Select(stall => stall.ToString("F2", CultureInfo.InvariantCulture)))})");
+        }
+        Console.WriteLine();
+    }
+
+    private static async Task<double> TakeOverAsync(TakeoverAppProcessPair pair, long interval, CancellationToken stopped)
+    {
+        // A lock has two entries. Stop one or two batches before the next snapshot.
+        const long BatchEntries = 2 * BatchLocks;
+        long remaining;
+        do
+        {
+            remaining = interval - (await LockAsync(pair, stopped) - await ReadSnapshotIndexAsync(pair, stopped));
+        }
+        while (remaining is < BatchEntries or > 3 * BatchEntries);
+        await Task.Delay(SettleTime, stopped);
+        await pair.Standby.RequestAsync("probe");
+        await pair.Primary.KillAsync();
+        double stall = double.Parse(await pair.Standby.RequestAsync("report"), CultureInfo.InvariantCulture);
+        await pair.RestartPrimaryAsync();
+        await pair.FindPrimaryAsync(stopped);
+        return stall;
+    }
+
+    /// <summary>Acquires and releases a batch of locks, and returns the log index of the last grant.</summary>
+    private static async Task<long> LockAsync(TakeoverAppProcessPair pair, CancellationToken stopped) =>
+        long.Parse(await pair.Primary.RequestAsync($"locks {BatchLocks}").WaitAsync(stopped), CultureInfo.InvariantCulture);
+
+    private static async Task<long> ReadSnapshotIndexAsync(TakeoverAppProcessPair pair, CancellationToken stopped)
+    {
+        await using NpgsqlConnection connection = new(pair.ConnectionString);
+        await connection.OpenAsync(stopped);
+        await using NpgsqlCommand read = new("SELECT max(snapshot_index) FROM coordinator.peer", connection);
+        return (long)(await read.ExecuteScalarAsync(stopped))!;
+    }
+}
