@@ -21,10 +21,15 @@ internal sealed class SharedDatabaseDurabilityMarker(DurabilityMarkerTable table
 
     public MarkerFindings Findings { get; private set; }
 
+    /// <summary>The epoch in which the identity that <see cref="ReadAsync"/> found was recorded.</summary>
+    public long IdentityEpoch { get; private set; }
+
     /// <returns>The contents of the file, with the origin from the row.</returns>
     public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
     {
-        (long origin, long timeline, long system) = (await TryReadAsync(_row, cancellationToken))?.Moment ?? default;
+        StorageWitness? row = await TryReadAsync(_row, cancellationToken);
+        (long origin, long timeline, long system) = row?.Moment ?? default;
+        IdentityEpoch = row?.Mark.Epoch ?? 0;
         StorageWitness? kept = await TryReadAsync(_file, cancellationToken);
         Findings = new MarkerFindings(kept?.Mark.Epoch ?? 0, new DatabaseMoment(system, timeline, 0) { Origin = origin });
         return kept is null && origin == 0

@@ -29,6 +29,14 @@ internal sealed class SinglePeerDurabilityMarker(DurabilityMarkerTable table, Pe
     {
         StorageWitness? stored = await _row.ReadAsync(cancellationToken);
         StorageWitness? kept = await _originAndFile.ReadAsync(cancellationToken);
+        // An application's own silos update only the other row, and coordctl can run their peers with this marker.
+        if (_originAndFile.Findings.Identity is { System: not 0 } identity && _originAndFile.IdentityEpoch > (stored?.Mark.Epoch ?? -1))
+        {
+            // Those silos have verified or trusted the storage since the verdict, which no write would replace.
+            if (stored?.Verdict is not null)
+                await _row.DeleteAsync(cancellationToken);
+            stored = new StorageWitness(stored?.Mark ?? new StorageMark(storageId, 0, 0), identity);
+        }
         Findings = _originAndFile.Findings with { Identity = stored is null ? default : stored.Moment with { Origin = kept?.Moment.Origin ?? 0 } };
         if (stored is null || kept is null)
             return stored ?? (kept is null ? null : kept with { Moment = default });
