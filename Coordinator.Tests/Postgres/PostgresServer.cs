@@ -221,11 +221,14 @@ public sealed class PostgresServer : IAsyncLifetime
     }
 
     /// <summary>Replaces the server's files with the last backup.</summary>
-    public async Task RestoreDiskAsync(bool startsNewTimeline)
+    public async Task RestoreDiskAsync(bool startsNewTimeline, bool keepsBackup = false)
     {
         await StopAsync();
         Directory.Delete(DataFolder, recursive: true);
-        Directory.Move(DataFolder + ".backup", DataFolder);
+        if (keepsBackup)
+            await PostgresPrograms.CopyAsync(DataFolder + ".backup", DataFolder);
+        else
+            Directory.Move(DataFolder + ".backup", DataFolder);
         await (startsNewTimeline ? StartNewTimelineAsync() : StartAsync());
     }
 

@@ -38,6 +38,9 @@ internal sealed class RestorableCluster(PostgresServer server, RestoreHost host)
 
     public string Folder => Path.Combine(_root.FullName, $"{_folders}");
 
+    /// <summary>The durability marker files of all servers.</summary>
+    public IEnumerable<string> MarkerFiles => Directory.GetFiles(Folder, "*", SearchOption.AllDirectories).Where(file => !Path.HasExtension(file));
+
     public void LoseFolders() => _folders++;
 
     /// <returns>Whether the cluster serves requests. Otherwise, all of its peers are quarantined.</returns>

@@ -1,6 +1,9 @@
 using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Server.Instances;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Logging.Abstractions;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Restores;
@@ -32,12 +35,48 @@ public sealed class RestoreContractTests(PostgresServer server, ITestOutputHelpe
         await cluster.StartAsync();
         await cluster.StopAsync();
         await server.StartNewTimelineAsync();
-        foreach (string marker in Directory.GetFiles(cluster.Folder).Where(file => !Path.HasExtension(file)).Take(missing))
+        foreach (string marker in cluster.MarkerFiles.Take(missing))
             File.Delete(marker);
 
         Assert.True(await cluster.StartAsync());
 
         Assert.Equal(expected, (await cluster.AcquireAsync("lease")).Error);
+    }
+
+    [Fact]
+    public Task A_data_folder_reveals_a_restore_that_undoes_a_recovery() => RunAsync(RestoreHost.Embedded, [(DatabaseEvent.RepeatedRestore, true)]);
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public async Task A_running_application_recovers_from_each_restore_of_one_backup()
+    {
+        await using RestorableCluster cluster = new(server, RestoreHost.ApplicationThroughDatabase);
+        RestoreHistory history = new(server, cluster);
+        await history.StartAsync();
+
+        await history.RevertTwiceAsync();
+    }
+
+    [Theory]
+    [InlineData(RestoreHost.EmbeddedSinglePeer, false)]
+    [InlineData(RestoreHost.OrleansShared, true)]
+    public async Task The_peers_of_coordctl_neither_invent_nor_conceal_a_restore(RestoreHost host, bool hasNewTimeline)
+    {
+        await using RestorableCluster cluster = new(server, host);
+        await cluster.StartAsync();
+        await cluster.AcquireAsync("lease");
+        await cluster.StopAsync();
+        if (hasNewTimeline)
+            await server.StartNewTimelineAsync();
+        SiloGroupOptions options = new() { Database = new() { ConnectionString = server.ConnectionString(cluster.Databases[0]) }, SiloId = "coordctl" };
+
+        await using (PrimaryInstancePeers peers = await PrimaryInstancePeers.StartAsync(options, _ => { }, NullLoggerFactory.Instance, CancellationToken.None))
+            await UntilAsync(() => peers.Groups.Gateways[0].GetStatus().Peers.Any(peer => peer.State == "leader"), () => "a peer leads");
+        cluster.LoseFolders();
+
+        Assert.True(await cluster.StartAsync());
+        CommandResult second = await cluster.AcquireAsync("lease");
+        Assert.True(hasNewTimeline ? second.Error == ErrorCode.GrantsHeldBack : second.Outcome == Outcome.NotAcquired, $"{second}");
     }
 
     [Fact]

@@ -16,6 +16,9 @@ public enum DatabaseEvent
     /// <summary>A restore that keeps the server's identifier and timeline.</summary>
     DiskRestore,
     DumpRestore,
+
+    /// <summary>A <see cref="DiskRestore"/> to a backup from which a shared database has recovered before.</summary>
+    RepeatedRestore,
 }
 
 /// <summary>
@@ -77,11 +80,23 @@ internal sealed class RestoreHistory(PostgresServer server, RestorableCluster cl
         Assert.True(await cluster.SettleAsync());
     }
 
+    /// <summary>Reverts the disk to one backup twice while the cluster runs.</summary>
+    public async Task RevertTwiceAsync()
+    {
+        await server.BackUpDiskAsync();
+        for (int restores = 0; restores < 2; restores++)
+        {
+            await GrantAsync();
+            await server.RestoreDiskAsync(startsNewTimeline: false, keepsBackup: true);
+            Assert.Equal(Result.Recovers, await ProbeAsync());
+        }
+    }
+
     // The table under "Verdicts" in storage.md. The only second holder is the one that guarantees.md lists.
     private Result Expect(DatabaseEvent happening, bool keepsFolders) => happening switch
     {
         DatabaseEvent.Restart or DatabaseEvent.Repack => Result.Continues,
-        DatabaseEvent.DiskRestore when !keepsFolders => Result.HasSecondHolder,
+        DatabaseEvent.DiskRestore or DatabaseEvent.RepeatedRestore when !keepsFolders => Result.HasSecondHolder,
         _ when cluster.IsApplication => Result.Recovers,
         DatabaseEvent.Switchover when keepsFolders => Result.Continues,
         DatabaseEvent.Switchover or DatabaseEvent.PointInTimeRestore when cluster.IsShared => Result.Recovers,
@@ -117,7 +132,19 @@ internal sealed class RestoreHistory(PostgresServer server, RestorableCluster cl
         string[] dumps = restore == DatabaseEvent.DumpRestore ? await Task.WhenAll(cluster.Databases.Select(name => server.DumpAsync(name))) : [];
         if (dumps.Length == 0)
             await server.BackUpDiskAsync();
-        await StartAsync();
+        if (restore == DatabaseEvent.RepeatedRestore && cluster.IsShared)
+        {
+            await server.RestoreDiskAsync(startsNewTimeline: true, keepsBackup: true);
+            foreach (string marker in cluster.MarkerFiles)
+                File.Delete(marker);
+            Assert.True(await cluster.StartAsync());
+            Assert.Equal(Result.Recovers, await ProbeAsync());
+            await GrantAsync();
+        }
+        else
+        {
+            await StartAsync();
+        }
         await cluster.StopAsync();
         if (dumps.Length == 0)
             await server.RestoreDiskAsync(startsNewTimeline: restore == DatabaseEvent.PointInTimeRestore);

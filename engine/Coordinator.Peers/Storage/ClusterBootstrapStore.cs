@@ -38,6 +38,13 @@ internal static class ClusterBootstrapStore
         return new StoredCluster(clusterId, groups, await ReadPeersAsync(connection));
     }
 
+    /// <summary>Reads only the cluster ID, or returns <see langword="null"/> if the database has no cluster.</summary>
+    public static async Task<Guid?> ReadIdAsync(NpgsqlConnection connection)
+    {
+        await using NpgsqlCommand command = new("SELECT cluster_id FROM coordinator.cluster", connection);
+        return await command.ExecuteScalarAsync() as Guid?;
+    }
+
     public static async Task BootstrapAsync(
         NpgsqlConnection connection, Guid clusterId, int groups, IReadOnlyList<NewPeer> peers, StoredSilo? silo = null,
         byte[]? restored = null)

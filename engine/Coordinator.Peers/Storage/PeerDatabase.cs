@@ -293,6 +293,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         async connection =>
             await WalPositionReader.ReadMomentAsync(connection) with { Origin = await DatabaseCopyDetector.ReadAsync(connection) }, cancellationToken);
 
+    internal Task<Guid?> ReadClusterIdAsync(CancellationToken cancellationToken) => _connections.UseAsync(ClusterBootstrapStore.ReadIdAsync, cancellationToken);
+
     internal Task<DatabasePositions> ReadPositionsAsync(int? group, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => DatabasePositions.ReadAsync(connection, group), cancellationToken);
 

@@ -8,11 +8,15 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>A durability marker and its contents before an activation.</summary>
-internal sealed record MarkerReading(Guid StorageId, IDurabilityMarker? Marker, StorageWitness? Known);
+internal sealed record MarkerReading(Guid StorageId, IDurabilityMarker? Marker, StorageWitness? Known, RecoveryMarker? Recovery);
 
 /// <summary>Collects the <see cref="PeerEvidence"/> from the markers, the process and the database.</summary>
 internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions options, ILogger log)
 {
+    private const string RecoveryUndone = "The database was rolled back to a state from before its last recovery from data loss.";
+
+    public RecoveryMarkerStore Recoveries { get; } = new(database, options, log);
+
     /// <summary>Classifies the difference between a recorded identity and the current one.</summary>
     public static StorageChange ChangeBetween(DatabaseMoment recorded, DatabaseMoment now) =>
         recorded.Origin != 0 && recorded.Origin != now.Origin ? StorageChange.Copy
@@ -24,14 +28,15 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
     public async Task<MarkerReading> ReadMarkerAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken)
     {
         IDurabilityMarker? marker = options.Of(key, storageId);
+        RecoveryMarker? recovery = await Recoveries.ReadAsync(key, cancellationToken);
         try
         {
-            return new MarkerReading(storageId, marker, marker is null ? null : await marker.ReadAsync(cancellationToken));
+            return new MarkerReading(storageId, marker, marker is null ? null : await marker.ReadAsync(cancellationToken), recovery);
         }
         catch (Exception problem) when (problem is CorruptRowException or IOException or UnauthorizedAccessException)
         {
             PeerHostLogMessages.WitnessNotRead(log, key.ToString(), problem);
-            return new MarkerReading(storageId, marker, null);
+            return new MarkerReading(storageId, marker, null, recovery);
         }
     }
 
@@ -43,12 +48,14 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
         StorageWitness? known = options.Memory!.Advance(key, reading.StorageId, reading.Known);
         long localEpoch = Math.Max(findings.FileEpoch, options.Memory.Advance(key, reading.StorageId, marker: null)?.Mark.Epoch ?? 0);
         bool hasRows = findings.ChangeOfAllRows != StorageChange.None;
+        bool predatesRecovery = reading.Recovery is { } recovery && recovery.StorageId != stored.StorageId && recovery.Epoch > stored.Epoch;
         return new PeerEvidence
         {
             IsShared = options.IsShared,
             IsApplication = options.Renews,
             Change = hasRows ? findings.ChangeOfAllRows : ChangeBetween(findings.Identity, now),
-            Rollback = known?.Verdict ?? (known is null || stored.Covers(known.Mark) ? null : StorageWitness.Against(stored, known.Mark)),
+            Rollback = predatesRecovery ? RecoveryUndone
+                : known?.Verdict ?? (known is null || stored.Covers(known.Mark) ? null : StorageWitness.Against(stored, known.Mark)),
             // Rows also show that later activations never took part in the group.
             HasCurrentMarker = localEpoch >= (hasRows ? known!.Mark.Epoch : stored.Epoch),
         };

@@ -90,7 +90,10 @@ internal sealed class StorageTrust
                 {
                     // An old file would contradict the peer if it first runs elsewhere and later moves here.
                     if (Directory.Exists(folder))
+                    {
                         File.Delete(DurabilityMarkerFile.PathOf(folder, mark.StorageId));
+                        RecoveryMarkerStore.DeleteFile(folder, key);
+                    }
                 }
                 catch (Exception e) when (e is IOException or UnauthorizedAccessException)
                 {

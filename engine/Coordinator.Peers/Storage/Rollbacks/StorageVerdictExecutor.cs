@@ -49,11 +49,13 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         switch (verdict.Action)
         {
             case StorageAction.Recover:
-                bool isUpgrade = options.Renews && DataLossRecovery.MayBeUpgrade(loaded, check) && await database.WasUpgradedAsync(cancellationToken);
+                bool isUpgrade = options.Renews && evidence.Rollback is null && DataLossRecovery.MayBeUpgrade(loaded, check)
+                    && await database.WasUpgradedAsync(cancellationToken);
                 await RecoverAsync(loaded, isUpgrade, isUpgrade ? "The server was upgraded with pg_upgrade." : Describe(verdict, evidence), cancellationToken);
                 return null;
             case StorageAction.Quarantine:
-                check = check with { File = check.File! with { Verdict = Describe(verdict, evidence) } };
+                StorageWitness known = check.File ?? new(new StorageMark(storageId, 0, 0), default);
+                check = check with { File = known with { Verdict = Describe(verdict, evidence) } };
                 break;
             case StorageAction.Compare:
                 // In a shared database, enough voters have verified their storage, so their observations are intact.
@@ -66,6 +68,8 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
                 _trusted = loaded;
                 break;
         }
+        if (verdict.Action != StorageAction.Quarantine)
+            await _reader.Recoveries.RecordAsync(key, new StorageMark(storageId, loaded.Epoch, 0), reading.Recovery, cancellationToken);
         // Every physical restore restarts PostgreSQL. A takeover without such a restart is not delayed by a jump.
         if (verdict.Action == StorageAction.Continue && options.IsShared && loaded.DatabaseStart != memory.ServedDatabaseStart)
             loaded = await LogIndexJump.ApplyAsync(loaded, database, cancellationToken);
@@ -147,6 +151,8 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         {
             Guid obsolete = isRecovered ? peers.First(old => old.Key == peer.Key).StorageId : peer.StorageId;
             await PeerActivator.ForgetAsync(peer.Key, obsolete, options, log, cancellationToken);
+            if (isRecovered)
+                await _reader.Recoveries.RecordAsync(peer.Key, new StorageMark(peer.StorageId, peer.SnapshotIndex, 0), known: null, cancellationToken);
         }
         if (!isRecovered && peers.Count == 1)
             throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");

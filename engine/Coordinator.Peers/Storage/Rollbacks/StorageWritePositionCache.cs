@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Peers.Storage;
@@ -13,6 +14,9 @@ internal sealed class StorageWritePositionCache
     private (long Timeline, long SeenAt) _newTimeline;
 
     public StorageTrust Trust { get; } = new();
+
+    /// <summary>The markers of the <see cref="RecoveryMarkerStore"/>.</summary>
+    public ConcurrentDictionary<PeerKey, RecoveryMarker> Recoveries { get; } = [];
 
     /// <summary>
     /// The <see cref="LoadedPeer.DatabaseStart"/> with which this application instance first served its cluster, or 0.
