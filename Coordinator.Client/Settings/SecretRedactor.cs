@@ -50,6 +50,13 @@ internal static partial class SecretRedactor
             quoted.Length >= Math.Min(secret.Length, MinPartLength) && secret.Contains(quoted, StringComparison.OrdinalIgnoreCase)));
     }
 
+    /// <summary>Returns an exception for a log entry, which is a redacted copy if it quotes a secret.</summary>
+    public static Exception Redact(Exception error, Func<string, string> redact) =>
+        error.ToString() is var text && redact(text) is var redacted && redacted != text ? new RedactedException(redact(error.Message), redacted) : error;
+
+    /// <summary>Returns a JSON parser's message. After a mistyped literal, it quotes the rest of the input.</summary>
+    public static string DescribeJsonError(Exception error) => JsonLiteral().Replace(error.Message, $"'{Hidden}'");
+
     public static string RedactQuoted(string message, Func<string, bool> isSecret) =>
         Quoted().Replace(message, quoted => isSecret(quoted.Groups[2].Value) ? $"'{Hidden}'" : quoted.Value);
 
@@ -86,5 +93,13 @@ internal static partial class SecretRedactor
     [GeneratedRegex("""(?<!\w)(['"])(.+?)\1(?!\w)""", RegexOptions.Singleline)]
     private static partial Regex Quoted();
 
+    [GeneratedRegex("^'.*'(?= is an invalid JSON literal)", RegexOptions.Singleline)]
+    private static partial Regex JsonLiteral();
+
     private sealed record Scan(IChangeToken? Reloaded, string[] Secrets);
+
+    private sealed class RedactedException(string message, string text) : Exception(message)
+    {
+        public override string ToString() => text;
+    }
 }

@@ -77,6 +77,7 @@ public sealed class SettingsFileTests
     [InlineData("settings.json", "{\r\n\"é\": 1 2}",
         "settings.json cannot be parsed. '2' is invalid after a value. Expected either ',', '}', or ']' (line 2, column 8).")]
     [InlineData("settings.json", "{\"a\":{\"b\":1},\"a\":{\"b\":2}}", "settings.json cannot be parsed. The setting \"a:b\" appears more than once.")]
+    [InlineData("settings.json", "{\"a\": tru,\n\"Password\": \"it's\"}", "settings.json cannot be parsed. '***' is an invalid JSON literal. Expected")]
     [InlineData(".env", "a=1\nb\n", ".env cannot be parsed. Expected NAME=VALUE (line 2, column 1).")]
     [InlineData("app.ini", "; shop\n[Shop]\nCurrency=EUR",
         "app.ini cannot be parsed. The text looks like a section of an INI or TOML file. "

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Text;
 using Coordinator.Client;
 using Coordinator.Configuration;
+using Coordinator.Hosting;
 using Coordinator.Tests.Integrations;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -10,6 +11,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 
 namespace Coordinator.Tests.Secrets;
 
@@ -34,6 +36,7 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
 
     private readonly ActivityListener _listener;
     private readonly WebApplication _app;
+    private readonly IOptionsMonitor<VaultOptions> _vault;
 
     public MarkedSecretApplication(string connectionString, string folder)
     {
@@ -56,7 +59,11 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
         builder.Configuration.AddCoordinator("app/");
         builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = options.SessionTtl = TimeSpan.FromMinutes(1));
         builder.Services.AddOptions<ShopOptions>().BindConfiguration("Shop").Validate(shop => shop.Items <= 10, "At most 10 items.");
+        builder.Services.AddOptions<VaultOptions>().BindConfiguration("vault")
+            .Validate(vault => vault.Fails ? throw new InvalidOperationException($"Cannot use {vault.Db}.") : true);
+        builder.Services.AddScheduledJob<FailingJob>(Key, job => job.Schedule = "0 0 29 2 *");
         _app = builder.Build();
+        _vault = _app.Services.GetRequiredService<IOptionsMonitor<VaultOptions>>();
         _app.MapCoordinator().AllowAnonymous();
     }
 
@@ -67,6 +74,10 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
     public string Address => $"{_app.Urls.Single()}/coordinator";
 
     public CoordinatorConfiguration Stored => _app.Services.GetRequiredService<CoordinatorClient>().Configuration;
+
+    public CoordinatorJobs Jobs => _app.Services.GetRequiredService<CoordinatorClient>().Jobs;
+
+    public bool HasLoadedSecret => _vault.CurrentValue.Db is not null;
 
     public static bool Leaks(string text) => Spellings.Any(spelling => text.Contains(spelling, StringComparison.OrdinalIgnoreCase));
 
@@ -107,4 +118,16 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
 
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
         Logs.Enqueue($"{formatter(state, exception)} {exception}");
+
+    private sealed class VaultOptions
+    {
+        public string? Db { get; set; }
+
+        public bool Fails { get; set; }
+    }
+
+    private sealed class FailingJob(IConfiguration settings) : ScheduledJob
+    {
+        protected override Task RunAsync(JobRun run, CancellationToken stopping) => throw new IOException($"Cannot log in with {settings["vault:Db"]}.");
+    }
 }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Diagnostics;
 using System.Text;
 using System.Text.RegularExpressions;
+using Coordinator.Configuration;
 using Coordinator.Control;
 using Coordinator.Server.Http;
 using Coordinator.Tests.Architecture;
@@ -38,6 +39,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
     {
         await using MarkedSecretApplication app = new(ConnectionString, Folder);
         await app.StartAsync();
+        await QuoteSecretInFailuresAsync(app);
         using HttpClient http = new() { Timeout = WaitTimeout };
         long old = await app.PlantAsync();
         // A policy would reject the later requests.
@@ -57,6 +59,9 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
                 Search(name + flag, $"{response} {await ReadAsync(response, isConfig: route.Template == "/v1/config")}");
             }
         }
+        using StringContent invalid = new($$"""{"then": tru, "value": "{{Marker}}"}""", Encoding.UTF8, "application/json");
+        using HttpResponseMessage rejected = await http.PostAsync(new Uri($"{app.Address}/v1/txn"), invalid);
+        Search("invalid body", await rejected.Content.ReadAsStringAsync());
         await SearchRecordsAsync(app);
 
         Assert.Equal(
@@ -71,6 +76,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
     {
         await using MarkedSecretApplication app = new(ConnectionString, Folder);
         await app.StartAsync();
+        await QuoteSecretInFailuresAsync(app);
         await File.WriteAllTextAsync(Path.Combine(Folder, "settings.env"), $"vault__Db={Marker}4\nvault__New={Marker}5");
         using StopSignalHandler signals = new();
         long old = await app.PlantAsync();
@@ -110,6 +116,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
     {
         await using MarkedSecretApplication app = new(ConnectionString, Folder);
         await app.StartAsync();
+        await QuoteSecretInFailuresAsync(app);
         await app.Stored.PutAsync("app/Store", $"Host=db;Password={Password}");
         await app.PlantAsync();
         await app.Stored.PutAsync("app/Store", "Host=db");
@@ -168,6 +175,31 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
 
         await Expect(page.Locator("tbody tr").First).ToContainTextAsync("5 → 11");
         Assert.Null(await app.Stored.GetAsync("app/Mistake"));
+    }
+
+    /// <summary>Makes a job, a validator, a change handler and the JSON parser fail with the secret.</summary>
+    private async Task QuoteSecretInFailuresAsync(MarkedSecretApplication app)
+    {
+        await app.Stored.PutAsync(Key, Marker);
+        await UntilAsync(async () => app.HasLoadedSecret && await app.Jobs.GetAsync(Key) is not null);
+        await app.Jobs.RunNowAsync(Key);
+        await UntilAsync(async () => (await app.Jobs.GetAsync(Key))!.Runs.Any(run => run.Message.Contains("Cannot log in", StringComparison.Ordinal)));
+        // The instance reports itself in the background.
+        await UntilAsync(async () =>
+        {
+            Exception rejection = await Assert.ThrowsAnyAsync<Exception>(() => app.Stored.RollOutAsync("app/", [new("vault:Fails", "true")], "canary"));
+            Search("rejected rollout", rejection.ToString());
+            return rejection.Message.Contains("Cannot use", StringComparison.Ordinal);
+        });
+        await WriteUntilLoggedAsync("app/vault/Fails", "true", "change handler of the application threw");
+        await WriteUntilLoggedAsync("app/vault/Json", $$"""{"Tls": tru, "Db": "{{Marker}}"}""", "invalid JSON literal");
+
+        async Task WriteUntilLoggedAsync(string key, string value, string logged)
+        {
+            await app.Stored.PutAsync(key, value);
+            await UntilAsync(() => Task.FromResult(app.Logs.Any(line => line.Contains(logged, StringComparison.Ordinal))));
+            await app.Stored.DeleteAsync(key);
+        }
     }
 
     private static async Task ShowAsync(IPage page, string view)

@@ -99,7 +99,7 @@ internal static class SiloConfigurationLoader
         // The JSON parser reports zero-based positions. Show them as one-based, and remove the zero-based values from
         // the parser's message.
         string place = cause is JsonException { LineNumber: { } line, BytePositionInLine: { } at } ? $", line {line + 1}, character {at + 1}" : "";
-        string what = cause.Message.Split(" LineNumber:")[0];
+        string what = SecretRedactor.DescribeJsonError(cause).Split(" LineNumber:")[0];
         return new StartupException(ExitCode.BadOptions, $"{file}{place}: {what}", context.Exception);
     }
 }

@@ -164,7 +164,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
 
     public CommandAnswer Reveal(CommandAnswer response)
     {
-        if (response.Result?.Operations.Any(operation => IsEncrypted(operation.Entry)) != true)
+        if (response.Result?.Operations.Any(operation => IsMarked(operation.Entry)) != true)
             return response;
         CommandAnswer revealed = response.Clone();
         return RevealAll(revealed.Result.Operations.Select(operation => operation.Entry)) is { } unreadable

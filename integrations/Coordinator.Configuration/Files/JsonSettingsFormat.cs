@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Coordinator.Client.Settings;
 using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
@@ -114,7 +115,7 @@ internal static class JsonSettingsFormat
         }
         catch (JsonException e)
         {
-            throw new FormatException($"The value of \"{setting.Path}\" is not valid JSON: {e.Message}", e);
+            throw new FormatException($"The value of \"{setting.Path}\" is not valid JSON: {SecretRedactor.DescribeJsonError(e)}", e);
         }
     }
 
@@ -123,7 +124,7 @@ internal static class JsonSettingsFormat
     {
         if (exception is not { LineNumber: { } line, BytePositionInLine: { } bytes })
             return exception.Message;
-        string reason = exception.Message.Split(" LineNumber: ")[0].TrimEnd('.');
+        string reason = SecretRedactor.DescribeJsonError(exception).Split(" LineNumber: ")[0].TrimEnd('.');
         byte[] before = Encoding.UTF8.GetBytes(text.Split('\n').ElementAtOrDefault((int)line) ?? "");
         int column = Encoding.UTF8.GetCharCount(before, 0, (int)Math.Min(bytes, before.Length)) + 1;
         return $"{reason} (line {line + 1}, column {column}).";

@@ -71,8 +71,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _client = new CoordinatorClient(client);
         _table = new SettingsByKeyIndex(prefix, _log);
         _copy = options.CacheFile is null ? null : new SettingsCacheFile(options.CacheFile, prefix);
-        _application = new SettingsChangeNotifier(Notify, _log);
         _rollouts = new InstanceRolloutDriver(_client.Configuration, prefix, client.Labels, this, _log);
+        _application = new SettingsChangeNotifier(Notify, _rollouts.FindSecrets, _log);
         _exit = new InstanceExitReporter(_rollouts, own, () => new CoordinatorClient(client));
         Data = new MergedSettings();
         _view = new ScopedSettingsView(() => (MergedSettings)Data);

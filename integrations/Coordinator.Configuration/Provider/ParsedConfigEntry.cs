@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -39,7 +40,7 @@ internal sealed record ParsedConfigEntry(
         // InvalidOperationException means an incomplete surrogate pair, such as "\ud83d".
         catch (Exception e) when (e is JsonException or FormatException or InvalidOperationException)
         {
-            problem = $"The value is not valid settings JSON: {(e.InnerException ?? e).Message}";
+            problem = $"The value is not valid settings JSON: {SecretRedactor.DescribeJsonError(e.InnerException ?? e)}";
             // A value such as "{0} items" is plain text, unless its content type declares it as JSON.
             return isDeclared ? null : OfText(path, text);
         }

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -72,7 +73,7 @@ internal sealed class SettingsCacheFile(string file, string prefix)
         }
         catch (JsonException e)
         {
-            throw new InvalidDataException($"{path} is corrupt or is not a settings copy: {e.Message}", e);
+            throw new InvalidDataException($"{path} is corrupt or is not a settings copy: {SecretRedactor.DescribeJsonError(e)}", e);
         }
         if (content?.Format != Format)
             throw new InvalidDataException($"{path} is not a settings copy in a format that this version supports.");

@@ -1,3 +1,4 @@
+using Coordinator.Client.Settings;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Configuration.Provider;
@@ -7,7 +8,8 @@ namespace Coordinator.Configuration.Provider;
 /// does not block the loading of settings. All changes that arrive while the handlers run cause a single further
 /// notification. This type is thread-safe.
 /// </summary>
-internal sealed class SettingsChangeNotifier(Action report, ILogger log)
+/// <param name="secrets">Returns the secrets that a handler's exception can quote.</param>
+internal sealed class SettingsChangeNotifier(Action report, Func<IEnumerable<string>> secrets, ILogger log)
 {
     /// <summary>The maximum time to wait for the handlers.</summary>
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
@@ -52,7 +54,7 @@ internal sealed class SettingsChangeNotifier(Action report, ILogger log)
             // A failing handler must not prevent later notifications.
             catch (Exception e)
             {
-                ConfigurationProviderLogMessages.ListenerFailed(log, e);
+                ConfigurationProviderLogMessages.ListenerFailed(log, SecretRedactor.Redact(e, text => SecretRedactor.Redact(text, secrets())));
             }
         }
         while (TakePendingNotification());

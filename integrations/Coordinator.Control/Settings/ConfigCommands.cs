@@ -5,6 +5,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
 using Coordinator.Client;
+using Coordinator.Client.Settings;
 using Coordinator.Installation.Operator;
 
 namespace Coordinator.Control;
@@ -168,7 +169,7 @@ internal static class ConfigCommands
         }
         catch (JsonException e)
         {
-            return e.Message;
+            return SecretRedactor.DescribeJsonError(e);
         }
     }
 

@@ -38,9 +38,7 @@ internal static class FailureSummaryFormatter
     /// <summary>Returns an exception for a log entry, which is a redacted copy if it quotes a secret.</summary>
     [return: NotNullIfNotNull(nameof(fault))]
     public static Exception? Redact(Exception? fault, IServiceScopeFactory scopes) =>
-        fault?.ToString() is { } text && Redact(text, scopes) is var redacted && redacted != text
-            ? new RedactedException(Redact(fault.Message, scopes), redacted)
-            : fault;
+        fault is null ? null : SecretRedactor.Redact(fault, text => Redact(text, scopes));
 
     /// <summary>Removes the secrets of the application's configuration from a message.</summary>
     public static string Redact(string message, IServiceScopeFactory scopes)
@@ -70,10 +68,5 @@ internal static class FailureSummaryFormatter
             kept.Append(shown);
         }
         return kept.ToString();
-    }
-
-    private sealed class RedactedException(string message, string text) : Exception(message)
-    {
-        public override string ToString() => text;
     }
 }

@@ -17,6 +17,7 @@ internal sealed class ReloadingOptionsMonitor<T> : IDisposable
     private readonly Action _apply;
     private readonly string _subject;
     private readonly ILogger _log;
+    private readonly IServiceScopeFactory _scopes;
     private readonly IDisposable[] _subscriptions;
     private string? _problem;
 
@@ -27,6 +28,7 @@ internal sealed class ReloadingOptionsMonitor<T> : IDisposable
     {
         IOptionsFactory<T> factory = services.GetRequiredService<IOptionsFactory<T>>();
         (_apply, _subject, _log) = (() => apply(factory.Create(name)), subject, log);
+        _scopes = services.GetRequiredService<IServiceScopeFactory>();
         // Subscribe first, so that no change is missed.
         _subscriptions =
         [
@@ -65,7 +67,7 @@ internal sealed class ReloadingOptionsMonitor<T> : IDisposable
             catch (Exception e)
             {
                 if (e.Message != _problem)
-                    BackgroundWorkLog.ChangeRejected(_log, _subject, e.Message);
+                    BackgroundWorkLog.ChangeRejected(_log, _subject, FailureSummaryFormatter.Redact(e.Message, _scopes));
                 _problem = e.Message;
             }
         }

@@ -88,7 +88,7 @@ internal sealed class JobExecution(
         {
             // Do not wait for the job's cancellation callbacks.
             _ = _stop.CancelAsync().ContinueWith(
-                reported => JobLog.FailedToStop(log, reported.Exception!, _run.Name, _run.ScheduledFor),
+                reported => JobLog.FailedToStop(log, FailureSummaryFormatter.Redact(reported.Exception!, scopes), _run.Name, _run.ScheduledFor),
                 CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
         }
         catch (ObjectDisposedException)

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Net.Http.Headers;
 
@@ -61,7 +62,7 @@ internal static class JsonBodyParser
         }
         catch (JsonException e)
         {
-            return new RequestRejection(ErrorCode.InvalidRequest, $"The request body is not valid JSON: {e.Message}");
+            return new RequestRejection(ErrorCode.InvalidRequest, $"The request body is not valid JSON: {SecretRedactor.DescribeJsonError(e)}");
         }
         catch (InvalidOperationException)
         {

@@ -158,6 +158,9 @@ internal sealed class InstanceRolloutDriver
     /// <inheritdoc cref="InstanceRolloutStateMachine.Crashed"/>
     public bool Crashed(string problem) => Invoke(machine => machine.Crashed(Redact(problem), _settings.Revision));
 
+    /// <summary>Returns the secrets of this source and of all other sources of its hosts.</summary>
+    public IEnumerable<string> FindSecrets() => _settings.Secrets.Concat(Hosts.All.SelectMany(host => SecretRedactor.SecretsOf(host.Configuration)));
+
     /// <inheritdoc cref="InstanceRolloutStateMachine.SettingsChanged"/>
     public void Changed()
     {
@@ -239,8 +242,7 @@ internal sealed class InstanceRolloutDriver
     private Dictionary<string, string> Redact(IReadOnlyDictionary<string, string> failing) =>
         failing.ToDictionary(check => check.Key, check => Redact(check.Value));
 
-    private string Redact(string message) => ValidationErrorRedactor.Redact(
-        message, _machine.AllChanges, _settings.Secrets.Concat(Hosts.All.SelectMany(host => SecretRedactor.SecretsOf(host.Configuration))));
+    private string Redact(string message) => ValidationErrorRedactor.Redact(message, _machine.AllChanges, FindSecrets());
 
     /// <summary>Passes an input to the machine and performs the resulting steps.</summary>
     private async Task WorkAsync(Action<InstanceRolloutStateMachine> input, CancellationToken stopping)
