@@ -45,6 +45,21 @@ public sealed class SecretLifecycleTests : IDisposable
     }
 
     [Fact]
+    public async Task A_rollback_that_restores_a_secret_from_before_the_key_warns_the_writer()
+    {
+        await using StateMachineGateway group = new();
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, Bind);
+        long plain = group.Log.Apply(new() { PutConfig = new() { Key = "vault/a", Value = ByteString.CopyFromUtf8("old") } }).Result.Revision;
+        await silo.SendAsync("PUT", "/v1/config/vault/a", "new");
+        async Task<string> RollBackAsync(string prefix, long revision) =>
+            (await silo.SendAsync("POST", "/v1/config/rollback", $$"""{"prefix":"{{prefix}}","revision":{{revision}}}""")).Text;
+
+        Assert.Contains("1 secret is stored unencrypted", await RollBackAsync("", plain), StringComparison.Ordinal);
+        Assert.Matches("""^\{"revision":\d+\}\s*$""", await RollBackAsync("vault/b/", plain));
+        Assert.Matches("""^\{"revision":\d+\}\s*$""", await RollBackAsync("vault/", plain + 1));
+    }
+
+    [Fact]
     public async Task An_unusable_key_file_does_not_end_the_encryption_of_a_cluster()
     {
         await using StateMachineGateway group = new();

@@ -28,9 +28,10 @@ internal sealed class UnencryptedSecretCounter(IReadOnlyList<GroupGateway> group
             // The status must be available during an outage, so it uses the previous counts.
         }
         long count = _counts.Sum(response => response?.Count ?? 0);
-        string subject = count == 1 ? "1 secret is" : $"{count} secrets are";
-        return count == 0 ? null : new SiloWarning { Code = "SecretsUnencrypted", Detail = $"{subject} stored unencrypted. {options.Remedy}" };
+        return count == 0 ? null : new SiloWarning { Code = "SecretsUnencrypted", Detail = $"{Describe(count)} {options.Remedy}" };
     }
+
+    public static string Describe(long count) => count == 1 ? "1 secret is stored unencrypted." : $"{count} secrets are stored unencrypted.";
 
     private async Task CountAsync(int group, long revision, CancellationToken timeout)
     {

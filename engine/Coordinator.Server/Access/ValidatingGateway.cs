@@ -32,6 +32,8 @@ internal sealed class ValidatingGateway(
     private readonly SecretValueProtector _secrets = SecretValueProtector.Of(options, gateways);
     private bool _hasLoggedPlaintext;
 
+    private string PlaintextRemedy => options.Offline is null ? options.Secrets.Remedy : "To encrypt a secret, write it again with --key-file.";
+
     /// <summary>The number of Raft groups.</summary>
     public int Groups => gateways.Count;
 
@@ -110,10 +112,19 @@ internal sealed class ValidatingGateway(
     {
         if (_secrets.FindUnencrypted(proposed, response.Result) is not { } key)
             return response;
-        string remedy = options.Offline is null ? options.Secrets.Remedy : "To encrypt it, write it again with --key-file.";
         if (!Interlocked.Exchange(ref _hasLoggedPlaintext, true))
-            logger.SecretNotEncrypted(key, remedy);
-        return new CommandAnswer(response) { SecretWarning = $"The secret {key} is stored unencrypted. {remedy}" };
+            logger.SecretNotEncrypted(key, PlaintextRemedy);
+        return new CommandAnswer(response) { SecretWarning = $"The secret {key} is stored unencrypted. {PlaintextRemedy}" };
+    }
+
+    /// <summary>A rollback restores the stored bytes, which are plaintext if they predate the encryption key.</summary>
+    private async Task<CommandAnswer> WarnOfRestoredPlaintextAsync(GroupGateway group, string prefix, CommandAnswer response, CancellationToken abandoned)
+    {
+        string[] restored = [.. _secrets.PrefixesAround(prefix).Prefixes.Select(secret => secret.Length > prefix.Length ? secret : prefix)];
+        Query query = new() { Identity = FailedRolloutCanceler.Cluster.Identity, InspectSecrets = new() { Prefixes = { restored } } };
+        return restored.Length > 0 && await group.QueryAsync(query, abandoned) is { Count: > 0 and var count }
+            ? new CommandAnswer(response) { SecretWarning = $"After the rollback, {UnencryptedSecretCounter.Describe(count)} {PlaintextRemedy}" }
+            : response;
     }
 
     /// <inheritdoc cref="ExecuteAsync"/>
@@ -156,6 +167,8 @@ internal sealed class ValidatingGateway(
                     RequestMetrics.RejectedByQuota(QuotaJsonMapper.NameOf(quota.Kind));
                 if (response.Result.Error == ErrorCode.PermissionDenied)
                     return new CommandAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, command) };
+                if (command.RollBackConfig is { } rollBack && response.Result.Error == ErrorCode.Ok)
+                    return await WarnOfRestoredPlaintextAsync(group, rollBack.Prefix, response, abandoned);
                 return _secrets.Reveal(WarnOfPlaintext(proposed, response));
             },
             (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },

@@ -56,17 +56,19 @@ async function previewOf(prefix, revision) {
 }
 
 async function review(prefix, revision, at, preview) {
-  let isOld = false;
+  let isOld = false,
+    result = null;
   do {
     const shown = { ...preview, isOld, at, revision };
     isOld = false;
     const isDone = await confirm(prefix, shown, async () => {
       isOld = signOf(await compare(prefix, revision), shown.isOld) !== signOf(shown, shown.isOld);
       if (isOld) preview = await previewOf(prefix, revision);
-      else await send('POST', 'v1/config/rollback', { prefix, revision, skipLost: shown.lost.length > 0 });
+      else result = await send('POST', 'v1/config/rollback', { prefix, revision, skipLost: shown.lost.length > 0 });
     });
     if (!isDone) return false;
   } while (isOld);
+  if (result?.warning) await ask({ title: 'Rolled back', body: note('warn', result.warning), confirm: 'Close', run: () => null });
   return true;
 }
 

@@ -109,8 +109,12 @@ internal sealed class ConfigHistoryEndpoints(ValidatingGateway gateway, HttpInte
     private async Task ChangeAsync(HttpContext context, RequestTarget target, RequestFields fields, Command command, Client.ReleaseCheck? check = null)
     {
         fields.ReadGroup(gateway.Groups);
-        if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision, Check: check));
+        if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result } response)
+        {
+            await HttpResponseWriter.WriteAsync(
+                context, ResponseJsonContext.Default.WriteResultJson,
+                new(result.Revision, Check: check, Warning: JsonValueFormatter.OmitEmpty(response.SecretWarning)));
+        }
     }
 }
 

@@ -89,7 +89,7 @@ internal static class ConfigOpenApiOperations
         [Number("revision", "The oldest revision to keep.").Required(), Group, .. OptionalSession], RevisionInFuture, Compacted);
 
     public static readonly OpenApiRouteDescription RollBack = new(
-        "rollBackConfig", "Restores the keys under a prefix.", Revised,
+        "rollBackConfig", "Restores the keys under a prefix.", Json<WriteResultJson>(["revision"], ["check", "warning"]),
         [Prefix.Required(), .. AtPastRevision, Group, .. OptionalSession, SkipLost, Flag("dryRun", "Only validates the restored values.")],
         [TooManyKeys, .. WriteErrors]);
 
