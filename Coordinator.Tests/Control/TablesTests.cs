@@ -52,6 +52,13 @@ public sealed class TablesTests
             cell => Assert.Contains(cell, written.ToString(), StringComparison.Ordinal));
     }
 
+    [Theory]
+    [InlineData(80, false)]
+    [InlineData(120, true)]
+    public void A_table_has_borders_only_if_its_columns_stay_readable(int width, bool fits) => Assert.Equal(fits, CommandOutputWriter.Fits(
+        ["group", "record", "time", "who", "from", "action", "name", "version", "revision"],
+        [["0", "2", "2026-12-30 21:06:02 +00:00", "coordctl vera@web/812", "10.0.0.7", "put", "app/Shop/Currency", "0 → 1", "1797832120470002"]], width));
+
     [Fact]
     public void In_a_narrow_terminal_only_the_widest_column_wraps()
     {

@@ -97,7 +97,10 @@ public sealed class UndoCommandsTests : IAsyncLifetime
 
         Assert.Equal(0, Group.Log.Snapshot().AsSpan().Count("mistake"u8));
         Assert.Matches("erase-history +app/Db", await RunAsync(0, "audit"));
-        Assert.Matches(@"app/Db +\(no longer retained\) +current +\S.*\n.*app/Color +green +\(deleted\)", await RunAsync(0, "config", "history", "app/"));
+        Assert.Matches(
+            @"\? app/Db \(no longer retained\)\n\nrevision \d+ at .+ by .+\n- app/Db = \(no longer retained\)\n"
+            + @"\+ app/Db = current\n\n.+\n- app/Color = green\n",
+            await RunAsync(0, "config", "history", "app/"));
         Assert.Equal("- app/Color = green\n? app/Db (no longer retained)\n", await RunAsync(0, "config", "diff", folder, good));
         Assert.Contains("--skip-lost", await RunAsync(1, "config", "rollback", folder, good, "--yes"), StringComparison.Ordinal);
         Assert.Null(await Stored.GetAsync("app/Color"));
@@ -120,6 +123,15 @@ public sealed class UndoCommandsTests : IAsyncLifetime
         Assert.Contains("secrets/a is stored unencrypted", await RunAsync(0, "config", "put", "secrets/a", "1"), StringComparison.Ordinal);
         Assert.DoesNotContain("unencrypted", await RunAsync(0, "config", "put", "plain/a", "1"), StringComparison.Ordinal);
         Assert.Contains("SecretsUnencrypted", (await _silo.SendAsync("GET", "/v1/status")).Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_JSON_error_does_not_quote_the_rest_of_the_value()
+    {
+        string warning = await RunAsync(0, "config", "put", "app/Db", """{"Tls": tru, "Password": "hunter2"}""");
+
+        Assert.Contains("'***' is an invalid JSON literal", warning, StringComparison.Ordinal);
+        Assert.DoesNotContain("hunter2", warning, StringComparison.Ordinal);
     }
 
     private async Task<string> RunAsync(int code, params string[] words)

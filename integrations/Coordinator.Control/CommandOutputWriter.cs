@@ -20,6 +20,9 @@ internal static class CommandOutputWriter
     /// </summary>
     private const int MinCut = 8;
 
+    /// <summary>The minimum width of a column that wraps. A narrower column would split a date.</summary>
+    private const int MinWrapped = 10;
+
     private static readonly Option<bool> Json = new("--json") { Description = "Prints the output as JSON.", Recursive = true };
 
     private static readonly JsonSerializerOptions Format = new(JsonSerializerDefaults.Web)
@@ -77,11 +80,17 @@ internal static class CommandOutputWriter
             // the output is redirected.
             Enrichment = new ProfileEnrichment { UseDefaultEnrichers = false },
         });
-        if (Console.IsOutputRedirected)
+        List<IReadOnlyList<string>> all = [.. rows];
+        bool isPlain = Console.IsOutputRedirected || (!isCut && !Fits(columns, all, console.Profile.Width));
+        if (isPlain)
             console.Profile.Width = WidthOfFiles;
-        console.Write(TableOf(columns, isCut ? Cut(columns, rows, console.Profile.Width) : rows)
-            .Border(Console.IsOutputRedirected ? TableBorder.None : TableBorder.Rounded));
+        console.Write(TableOf(columns, isCut ? Cut(columns, all, console.Profile.Width) : all).Border(isPlain ? TableBorder.None : TableBorder.Rounded));
     }
+
+    /// <summary>Returns whether a table with borders leaves its text columns enough width to be readable.</summary>
+    internal static bool Fits(IReadOnlyList<string> columns, List<IReadOnlyList<string>> rows, int width) =>
+        (3 * columns.Count) + 1 + columns.Select((title, i) => rows
+            .Select(row => row[i].All(char.IsAsciiDigit) ? row[i].Length : Math.Min(row[i].Length, MinWrapped)).Append(title.Length).Max()).Sum() <= width;
 
     /// <summary>
     /// Builds a table in which only text columns wrap. Numbers stay on one line, so that they can be copied.

@@ -110,18 +110,48 @@ internal static class ChangeListCommand
             changes.ForEach(CommandOutputWriter.WriteJson);
             return;
         }
-        // A script can read the rest of a key's line as the value.
-        bool hasAuthors = changes.Exists(change => change.Author is not null) && (prefix is not null || !Console.IsOutputRedirected);
-        string[] Row(string time, string revision, string version, string key, string before, string value, string who) =>
-            [time, revision, .. prefix is null ? [version] : new[] { key, before }, value, .. hasAuthors ? new[] { who } : []];
-        CommandOutputWriter.WriteTable(Row("time", "revision", "version", "key", "before", "value", "who"), changes.Select(change => Row(
-            change.At is { } time ? HumanTimeFormat.Format(time) : "", Number(change.Revision), Number(change.Now?.Version), change.Key,
-            change.Before?.Listed ?? (change.Lost is true ? "" : change.Now?.Version == 1 ? "(not set)" : ConfigChangeOutput.NotRetained),
-            change.Now?.Listed ?? (change.Lost is true ? ConfigChangeOutput.NotRetained : "(deleted)"), change.Author ?? "")));
-        if (prefix is not null && changes[^1].Revision - 1 is > 0 and var before)
+        if (prefix is null)
+        {
+            WriteVersions(changes);
+            return;
+        }
+        WriteRevisions(changes);
+        if (changes[^1].Revision - 1 is > 0 and var before)
         {
             Console.Error.WriteLine(CommandOutputWriter.Printable(
-                $"coordctl: to preview undoing the last listed change and all later ones, run coordctl config rollback \"{prefix}\" {before} --dry-run"));
+                $"coordctl: to preview undoing the last listed revision and all later ones, run coordctl config rollback \"{prefix}\" {before} --dry-run"));
+        }
+    }
+
+    private static void WriteVersions(List<ConfigChangeOutput> changes)
+    {
+        // A script can read the rest of a line as the value.
+        bool hasAuthors = changes.Exists(change => change.Author is not null) && !Console.IsOutputRedirected;
+        string[] Row(string time, string revision, string version, string value, string who) =>
+            hasAuthors ? [time, revision, version, value, who] : [time, revision, version, value];
+        CommandOutputWriter.WriteTable(Row("time", "revision", "version", "value", "who"), changes.Select(change => Row(
+            change.At is { } time ? HumanTimeFormat.Format(time) : "", Number(change.Revision), Number(change.Now?.Version),
+            change.Now?.Listed ?? (change.Lost is true ? ConfigChangeOutput.NotRetained : "(deleted)"), change.Author ?? "")));
+    }
+
+    /// <summary>Prints each revision as a heading and a diff, because a table of keys and values is too wide.</summary>
+    private static void WriteRevisions(List<ConfigChangeOutput> changes)
+    {
+        foreach (IGrouping<long?, ConfigChangeOutput> revision in changes.GroupBy(change => change.Revision))
+        {
+            string time = revision.First().At is { } at ? $" at {HumanTimeFormat.Format(at)}" : "";
+            string author = revision.FirstOrDefault(change => change.Author is not null) is { } known ? $" by {known.Author}" : "";
+            Console.WriteLine(CommandOutputWriter.Printable($"revision {Number(revision.Key)}{time}{author}"));
+            foreach (ConfigChangeOutput change in revision)
+            {
+                if (change.Lost is true)
+                    ConfigChangeOutput.WriteLine('?', $"{change.Key} {ConfigChangeOutput.NotRetained}", null);
+                else if (change.Now?.Version != 1)
+                    ConfigChangeOutput.WriteLine('-', change.Key, change.Before?.Listed ?? ConfigChangeOutput.NotRetained);
+                if (change.Now is { } now)
+                    ConfigChangeOutput.WriteLine('+', change.Key, now.Listed);
+            }
+            Console.WriteLine();
         }
     }
 
