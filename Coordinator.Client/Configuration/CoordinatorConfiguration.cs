@@ -5,6 +5,7 @@ using System.Text.Json.Serialization.Metadata;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
+using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Client;
 
@@ -208,6 +209,8 @@ public partial class CoordinatorConfiguration
     /// <summary>Receives the warnings about unencrypted secrets. If it is null, they are logged.</summary>
     internal Action<string>? SecretWarned { get; set; }
 
+    internal ILoggerFactory? LoggerFactory => _groups.Options.LoggerFactory;
+
     internal async Task<CommandAnswer> WriteAsync(Command command, GroupRoutingKey scope, CancellationToken cancellationToken)
     {
         TimeSpan timeout = _groups.Options.RequestTimeout, began = _groups.Clock.Now().Monotonic, sent = began;
@@ -237,7 +240,7 @@ public partial class CoordinatorConfiguration
     {
         if (SecretWarned is { } warned)
             warned(warning);
-        else if (_groups.Options.LoggerFactory is { } loggers)
+        else if (LoggerFactory is { } loggers)
             ClientLog.SecretNotEncrypted(loggers.CreateLogger(ClientLog.Category), warning);
     }
 

@@ -73,14 +73,14 @@ public sealed class ReleaseCheck
     /// <summary>Returns a sentence that names the instances that validated the change.</summary>
     internal string Summary() => Checked.Count == 0
         ? "No instance checked the change."
-        : ValidatedKeys.Count == 0 && UnvalidatedKeys.Count + UnreadKeys.Count > 0 ? "No validator covers the changed settings."
+        : ValidatedKeys.Count == 0 && UnvalidatedKeys.Count + UnreadKeys.Count > 0 ? "None of the changed settings was validated."
         : $"Checked by {new ReleaseInstances(Checked.Sum(same => same.Count), Checked.SelectMany(same => same.Names), "")}.";
 
     /// <summary>Returns a message for each set of instances or keys that the validation did not cover.</summary>
     internal IEnumerable<string> Warnings() =>
     [
         .. NotChecked.Select(same => $"Not checked by {same}: {same.Reason}"), .. Unresponsive.Select(same => $"No response from {same}."),
-        .. Describe("Read without validation (a restart might be needed)", UnvalidatedKeys),
+        .. Describe("Read but not validated (check that the format fits the options, and whether a restart is needed)", UnvalidatedKeys),
         .. Describe("Never read by an instance (check the spelling)", UnreadKeys), .. Warning is null ? [] : new[] { Warning },
     ];
 

@@ -1,4 +1,6 @@
+using Coordinator.Client;
 using Coordinator.Configuration;
+using Coordinator.Tests.Client;
 using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Control;
@@ -37,6 +39,20 @@ public sealed class ImportWarningsTests : IDisposable
 
         Assert.Contains("unencrypted", result.Error, StringComparison.Ordinal);
         Assert.Equal([new Setting("A", "text"), new Setting("Db:Url", "new")], await server.Operator.ExportAsync("app/"));
+    }
+
+    [Fact]
+    public async Task An_import_from_code_logs_the_warnings_of_its_file()
+    {
+        await using StateMachineGateway group = new();
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
+        using RecordedLog log = new();
+        await using CoordinatorClient client = new(
+            new CoordinatorClientOptions { Endpoints = [silo.Address.ToString().TrimEnd('/')], RequestTimeout = TimeSpan.FromMinutes(1), LoggerFactory = log });
+
+        await client.Configuration.ImportAsync("app/", SettingsFile.Parse("Color=#00ADB5"u8));
+
+        Assert.Contains("write Color='#...'", Assert.Single(log.Lines, line => line.Id == 4331).Text, StringComparison.Ordinal);
     }
 
     [Fact]

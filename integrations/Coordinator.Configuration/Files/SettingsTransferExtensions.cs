@@ -43,17 +43,22 @@ public static class SettingsTransferExtensions
     {
         ArgumentNullException.ThrowIfNull(configuration);
         ArgumentNullException.ThrowIfNull(settings);
-        return await new SettingsImporter(configuration, SettingPath.ToPrefix(prefix), Prepare(settings), options ?? new ImportOptions())
+        return await new SettingsImporter(configuration, SettingPath.ToPrefix(prefix), Prepare(configuration, settings), options ?? new ImportOptions())
             .RunAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Splits objects into individual settings and rejects duplicates.</summary>
+    /// <summary>Splits objects into individual settings, rejects duplicates, and logs the file's warnings.</summary>
     /// <exception cref="ArgumentException">A setting cannot be stored.</exception>
-    internal static IReadOnlyList<Setting> Prepare(IEnumerable<Setting> settings)
+    internal static IReadOnlyList<Setting> Prepare(CoordinatorConfiguration configuration, IEnumerable<Setting> settings)
     {
         try
         {
             IReadOnlyList<Setting> prepared = JsonSettingsFormat.Unique([.. settings.SelectMany(JsonSettingsFormat.Spread)]);
+            foreach (string warning in prepared.Select(setting => setting.Warning).OfType<string>())
+            {
+                if (configuration.LoggerFactory is { } loggers)
+                    ConfigurationProviderLogMessages.SettingAmbiguous(loggers.CreateLogger(ConfigurationProviderLogMessages.Category), warning);
+            }
             return settings as EnvFileSettings ?? prepared;
         }
         catch (Exception e) when (e is FormatException or JsonException)

@@ -57,6 +57,9 @@ internal static partial class ConfigurationProviderLogMessages
     [LoggerMessage(4330, LogLevel.Warning, "Failed to write the local copy of the settings. {Reason}")]
     public static partial void CopyNotWritten(ILogger log, string reason);
 
+    [LoggerMessage(4331, LogLevel.Warning, "A setting from a file might not have the intended value. {Warning}")]
+    public static partial void SettingAmbiguous(ILogger log, string warning);
+
     [LoggerMessage(4340, LogLevel.Debug, "Rollouts of the settings under \"{Prefix}\" cannot be read right now. {Reason}")]
     public static partial void ReleasesNotRead(ILogger log, string prefix, string reason);
 

@@ -15,7 +15,7 @@ internal static class RolloutPlanner
         CoordinatorConfiguration configuration, RolloutWorkflow flow, string prefix, IEnumerable<Setting> wanted, ReleaseOptions options,
         CancellationToken cancellationToken)
     {
-        IReadOnlyList<Setting> settings = SettingsTransferExtensions.Prepare(wanted);
+        IReadOnlyList<Setting> settings = SettingsTransferExtensions.Prepare(configuration, wanted);
         PathSet written = new(settings.Select(setting => setting.Path)), deleted = new(options.Deletions);
         if (options.Deletions.FirstOrDefault(path => written.Overlaps(SettingPath.Of(path))) is { } both)
             throw new ArgumentException($"The rollout both sets and deletes \"{both}\".", nameof(options));
