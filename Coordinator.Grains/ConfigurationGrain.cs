@@ -1,6 +1,5 @@
 using Coordinator.Contracts;
 using Coordinator.GrainApi;
-using Google.Protobuf;
 using Orleans;
 using Orleans.Concurrency;
 using Orleans.Placement;
@@ -21,24 +20,9 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
 
     public async Task<ConfigurationValue?> GetAsync() => (await ReadAsync()).Value;
 
-    public async Task<long?> PutAsync(PutRequest request)
-    {
-        ArgumentNullException.ThrowIfNull(request);
-        ArgumentNullException.ThrowIfNull(request.Bytes);
-        PutConfig put = new() { Key = Name, Value = ByteString.CopyFrom(request.Bytes), ContentType = request.ContentType };
-        if (request.ExpectedRevision is { } expected)
-            put.ExpectedModifyRevision = expected;
-        return await WriteAsync(new Command { PutConfig = put }, request.Nonce, request.IsWithdrawal);
-    }
+    public Task<long?> PutAsync(PutRequest request) => ConfigWriteSessionPool.PutAsync(gateway, Name, request);
 
-    public async Task<bool> DeleteAsync(DeleteRequest request)
-    {
-        ArgumentNullException.ThrowIfNull(request);
-        DeleteConfig delete = new() { Key = Name };
-        if (request.ExpectedRevision is { } expected)
-            delete.ExpectedModifyRevision = expected;
-        return await WriteAsync(new Command { DeleteConfig = delete }, request.Nonce, request.IsWithdrawal) is not null;
-    }
+    public Task<bool> DeleteAsync(DeleteRequest request) => ConfigWriteSessionPool.DeleteAsync(gateway, Name, request);
 
     public async Task<ConfigurationChange?> WaitForChangeAsync(long knownRevision, TimeSpan wait, CancellationToken cancellationToken)
     {
@@ -95,11 +79,5 @@ internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfig
     {
         QueryAnswer response = await Requests.QueryAsync(new Query { GetConfig = new() { Key = Name } }, ErrorCode.KeyNotFound);
         return (response.Entries is [var entry] ? new(entry.Value.ToByteArray(), entry.ContentType, entry.ModifyRevision) : null, response.Position.Revision);
-    }
-
-    private async Task<long?> WriteAsync(Command write, Guid nonce, bool isWithdrawal)
-    {
-        CommandResult result = await ConfigWriteSessionPool.ExecuteAsync(Requests, write, nonce, isWithdrawal);
-        return result.Error == ErrorCode.Ok ? result.Revision : null;
     }
 }

@@ -18,14 +18,24 @@ internal sealed class LeaseGrain(IGrainGateway gateway) : Grain, ILeaseGrain
 
     private ApiGrainRequestSender Requests => new(gateway, Name);
 
-    public async Task<LeaseGrant?> TryAcquireAsync(LeaseRequest request)
+    /// <summary>Acquires a lease. A withdrawal finds its grant as a retry does, and then releases it.</summary>
+    public static async Task<LeaseGrant?> ExecuteAsync(IGrainGateway gateway, string name, LeaseRequest request)
     {
         ArgumentNullException.ThrowIfNull(request);
-        AcquireLease acquire = new() { Name = Name, Owner = request.Label ?? "", TtlUs = (long)request.Ttl.TotalMicroseconds };
+        ApiGrainRequestSender requests = ApiGrainRequestSender.For(gateway, name, request.IsWithdrawal);
+        AcquireLease acquire = new() { Name = name, Owner = request.Label ?? "", TtlUs = (long)request.Ttl.TotalMicroseconds };
         acquire.Nonce = ApiGrainRequestSender.NonceOf(request.Nonce, acquire);
-        CommandResult result = await Requests.ExecuteAsync(new Command { AcquireLease = acquire }, ErrorCode.LockNotAcquired);
-        return result.Outcome == Outcome.Granted ? new LeaseGrant(Name, result.Token, request.Ttl) : null;
+        CommandResult result = await requests.ExecuteAsync(new Command { AcquireLease = acquire }, ErrorCode.LockNotAcquired);
+        if (result.Outcome != Outcome.Granted)
+            return null;
+        LeaseGrant grant = new(name, result.Token, request.Ttl);
+        if (!request.IsWithdrawal)
+            return grant;
+        await requests.ReleaseAsync(grant);
+        return null;
     }
+
+    public Task<LeaseGrant?> TryAcquireAsync(LeaseRequest request) => ExecuteAsync(gateway, Name, request);
 
     public async Task<bool> RenewAsync(LeaseGrant grant)
     {

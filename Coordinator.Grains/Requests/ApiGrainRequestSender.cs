@@ -23,9 +23,12 @@ internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name, 
     private static readonly TimeSpan StoppingRetryTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>A sender for requests that free a resource, which a stopping silo still completes.</summary>
-    public ApiGrainRequestSender ForCleanup => new(gateway, name, CancellationToken.None);
+    public ApiGrainRequestSender ForCleanup => For(gateway, name, isCleanup: true);
 
     private int Group => GroupOfName.Of(name, gateway.Groups);
+
+    public static ApiGrainRequestSender For(IGrainGateway gateway, string name, bool isCleanup) =>
+        new(gateway, name, isCleanup ? CancellationToken.None : null);
 
     public static CoordinatorGrainException Failure(ErrorCode code, string? message = null) =>
         new(code, $"{code}. {(string.IsNullOrEmpty(message) ? ErrorText.Of(code) : message)}");

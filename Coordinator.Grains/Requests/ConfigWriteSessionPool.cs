@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Coordinator.Contracts;
+using Coordinator.GrainApi;
 using Google.Protobuf;
 
 namespace Coordinator.Grains;
@@ -23,9 +24,30 @@ internal static class ConfigWriteSessionPool
 
     private static readonly TimeSpan RetryWindow = TimeSpan.FromMinutes(1);
 
-    /// <param name="isWithdrawal">Whether to consume the request ID instead of writing (safety rule 30).</param>
-    public static async Task<CommandResult> ExecuteAsync(ApiGrainRequestSender requests, Command write, Guid nonce, bool isWithdrawal)
+    public static Task<long?> PutAsync(IGrainGateway gateway, string key, PutRequest request)
     {
+        ArgumentNullException.ThrowIfNull(request);
+        ArgumentNullException.ThrowIfNull(request.Bytes);
+        PutConfig put = new() { Key = key, Value = ByteString.CopyFrom(request.Bytes), ContentType = request.ContentType };
+        if (request.ExpectedRevision is { } expected)
+            put.ExpectedModifyRevision = expected;
+        return ExecuteAsync(gateway, key, new Command { PutConfig = put }, request.Nonce, request.IsWithdrawal);
+    }
+
+    public static async Task<bool> DeleteAsync(IGrainGateway gateway, string key, DeleteRequest request)
+    {
+        ArgumentNullException.ThrowIfNull(request);
+        DeleteConfig delete = new() { Key = key };
+        if (request.ExpectedRevision is { } expected)
+            delete.ExpectedModifyRevision = expected;
+        return await ExecuteAsync(gateway, key, new Command { DeleteConfig = delete }, request.Nonce, request.IsWithdrawal) is not null;
+    }
+
+    /// <param name="isWithdrawal">Whether to consume the request ID instead of writing (safety rule 30).</param>
+    /// <returns>The revision of the write, or null if its condition failed.</returns>
+    private static async Task<long?> ExecuteAsync(IGrainGateway gateway, string key, Command write, Guid nonce, bool isWithdrawal)
+    {
+        ApiGrainRequestSender requests = ApiGrainRequestSender.For(gateway, key, isCleanup: isWithdrawal);
         if (nonce.Version != 7)
         {
             throw ApiGrainRequestSender.Failure(
@@ -51,7 +73,7 @@ internal static class ConfigWriteSessionPool
                     ErrorCode.TooManyOpenRequests, ErrorCode.RequestMismatch)
                 : await requests.ExecuteAsync(write, ErrorCode.TooManyOpenRequests, ErrorCode.ConditionFailed, ErrorCode.KeyNotFound);
             if (result.Error != ErrorCode.TooManyOpenRequests)
-                return result;
+                return result.Error == ErrorCode.Ok ? result.Revision : null;
         }
     }
 

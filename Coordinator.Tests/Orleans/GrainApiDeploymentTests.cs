@@ -1,7 +1,12 @@
 using System.Collections.Concurrent;
+using Coordinator.Contracts;
 using Coordinator.GrainApi;
+using Coordinator.Server.Orleans;
 using Coordinator.Tests.Postgres;
 using Orleans;
+using Orleans.Hosting;
+using Orleans.Runtime;
+using ErrorCode = Coordinator.Contracts.ErrorCode;
 
 namespace Coordinator.Tests.Orleans;
 
@@ -41,6 +46,55 @@ public sealed class GrainApiDeploymentTests(PostgresServer server) : SiloScenari
         await busy.ReleaseAsync(grant, default);
         Assert.NotNull(await busy.TryAcquireAsync(Long, WaitTimeout));
     }
+
+    [Fact]
+    public async Task The_last_silo_withdraws_interrupted_acquires_and_reports_interrupted_writes_as_undecided()
+    {
+        TestSilo silo = await StartAsync(Options());
+        await ReadyAsync();
+        ILockGrain order = silo.Grains.GetGrain<ILockGrain>("a");
+        ILeaseGrain lease = silo.Grains.GetGrain<ILeaseGrain>("a");
+        IConfigurationGrain key = silo.Grains.GetGrain<IConfigurationGrain>("a");
+        using CancellationTokenSource cancellation = new();
+        TaskCompletionSource stopping = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        int executed = 0;
+        Task InterruptAsync<T>(Func<Task<T>> operation) => GrainCallFaults.InjectAsync(
+            async call =>
+            {
+                await call.Invoke();
+                Interlocked.Increment(ref executed);
+                await stopping.Task;
+                throw new SiloUnavailableException();
+            },
+            operation);
+        Task[] acquires = [InterruptAsync(() => order.TryAcquireAsync(Long)), InterruptAsync(() => lease.TryAcquireAsync(Long))];
+        Task write = InterruptAsync(() => key.PutAsync("applied"));
+        Task[] canceled =
+        [
+            InterruptAsync(() => key.PutAsync("canceled", cancellationToken: cancellation.Token)),
+            InterruptAsync(() => key.DeleteAsync(cancellationToken: cancellation.Token)),
+        ];
+        await UntilAsync(() => Task.FromResult(Volatile.Read(ref executed) >= 5), "all requests are executed");
+
+        await silo.Get<SiloStoppingSignal>().BeginAsync();
+        await cancellation.CancelAsync();
+        stopping.SetResult();
+
+        foreach (Task acquire in acquires)
+            Assert.Equal(ErrorCode.Stopping, (await Assert.ThrowsAsync<CoordinatorGrainException>(() => acquire)).Code);
+        foreach (HoldingKind kind in (HoldingKind[])[HoldingKind.Lock, HoldingKind.Lease])
+        {
+            Query query = new() { GetLock = new() { Kind = kind, Name = "a" } };
+            async Task<ErrorCode> DescribeAsync() => (await silo.Groups.Gateways[0].QueryAsync(query, CancellationToken.None)).Error;
+            await UntilAsync(async () => await DescribeAsync() is ErrorCode.LockNotFound or ErrorCode.LeaseNotFound, $"the {kind} is free");
+        }
+        Assert.Equal(ErrorCode.OutcomeUnknown, (await Assert.ThrowsAsync<CoordinatorGrainException>(() => write)).Code);
+        foreach (Task call in canceled)
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => call);
+        Assert.Equal(ErrorCode.Stopping, (await Assert.ThrowsAsync<CoordinatorGrainException>(() => key.PutAsync("rejected"))).Code);
+    }
+
+    protected override void Configure(ISiloBuilder silo) => silo.AddOutgoingGrainCallFilter<GrainCallFaults>();
 }
 
 /// <summary>A grain that holds a lock and a lease until it is deactivated.</summary>

@@ -10,7 +10,8 @@ namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Handles the calls that a stopping silo makes to the lock, lease and configuration grains. Waits end, because the
-/// silo waits for their callers. The last silo executes releases itself, because Orleans can no longer place a grain.
+/// silo waits for their callers. The last silo executes releases and withdrawals itself, because Orleans can no longer
+/// place a grain.
 /// </summary>
 /// <remarks>This class is not a call filter, because any filter slows down all calls of the application.</remarks>
 internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, IServiceProvider services, CancellationToken stopping) : IGrainReferenceRuntime
@@ -71,6 +72,9 @@ internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, ISe
         (nameof(ILockGrain.ReleaseAsync), LockGrant grant) => RunLocallyAsync(() => new ApiGrainRequestSender(Gateway, name).ReleaseAsync(grant)),
         (nameof(ILeaseGrain.ReleaseAsync), LeaseGrant grant) => RunLocallyAsync(() => new ApiGrainRequestSender(Gateway, name).ReleaseAsync(grant)),
         (_, LockRequest { IsWithdrawal: true } request) => RunLocallyAsync(() => new LockAcquisition(Gateway, name, request).RunAsync(default)),
+        (_, LeaseRequest { IsWithdrawal: true } request) => RunLocallyAsync(() => LeaseGrain.ExecuteAsync(Gateway, name, request)),
+        (_, PutRequest { IsWithdrawal: true } request) => RunLocallyAsync(() => ConfigWriteSessionPool.PutAsync(Gateway, name, request)),
+        (_, DeleteRequest { IsWithdrawal: true } request) => RunLocallyAsync(() => ConfigWriteSessionPool.DeleteAsync(Gateway, name, request)),
         _ => Reject(),
     };
 }

@@ -1,4 +1,5 @@
 using Coordinator.Client.Orleans;
+using Coordinator.Contracts;
 
 namespace Coordinator.GrainApi;
 
@@ -85,9 +86,21 @@ public static class ConfigurationGrainExtensions
     private static async Task<T> WriteAsync<T>(Func<bool, Task<T>> send, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
+        int attempts = 0;
+        Task<T> AttemptAsync()
+        {
+            attempts++;
+            return send(false);
+        }
+
         try
         {
-            return await RetriedGrainCall.RunAsync(() => send(false), cancellationToken).ConfigureAwait(false);
+            return await RetriedGrainCall.RunAsync(AttemptAsync, cancellationToken).ConfigureAwait(false);
+        }
+        catch (CoordinatorGrainException e) when (e.Code == ErrorCode.Stopping && attempts > 1)
+        {
+            // A later rejection does not prove that an earlier attempt had no effect (safety rule 15).
+            throw new CoordinatorGrainException(ErrorCode.OutcomeUnknown, "OutcomeUnknown. The caller's silo began to stop before the write was confirmed.");
         }
         catch (OperationCanceledException)
         {

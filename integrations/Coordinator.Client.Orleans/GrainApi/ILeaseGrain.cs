@@ -50,6 +50,10 @@ public sealed record LeaseRequest([property: Id(0)] TimeSpan Ttl, [property: Id(
     /// <value>The default is a new random value.</value>
     [Id(2)]
     public Guid Nonce { get; init; } = Guid.NewGuid();
+
+    /// <summary>Whether the call releases the request's grant. An earlier version returns that grant instead.</summary>
+    [Id(3)]
+    internal bool IsWithdrawal { get; init; }
 }
 
 /// <summary>A granted lease. You can store it, and renew or release it from any silo or client.</summary>

@@ -27,9 +27,8 @@ public static class LeaseGrainExtensions
     {
         ArgumentNullException.ThrowIfNull(grain);
         LeaseRequest request = new(ttl, label);
-        // A lease has no wait to end, and a retry finds its grant.
         GrantRequester<LeaseGrant> requester = new(
-            ttl, send: _ => grain.TryAcquireAsync(request), withdraw: () => grain.TryAcquireAsync(request), grain.ReleaseAsync);
+            ttl, send: _ => grain.TryAcquireAsync(request), withdraw: () => grain.TryAcquireAsync(request with { IsWithdrawal = true }), grain.ReleaseAsync);
         return requester.AcquireAsync(TimeSpan.Zero, cancellationToken);
     }
 
