@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using Coordinator.Benchmarks.Compare;
+using Coordinator.Benchmarks.Locks;
 using Coordinator.Client;
 using Coordinator.GrainApi;
 using Microsoft.Extensions.DependencyInjection;
@@ -11,46 +13,57 @@ namespace Coordinator.Benchmarks;
 /// <summary>Compares the lock grain with the client in an application's own silo, in alternating rounds.</summary>
 internal static class GrainApiBenchmark
 {
+    // JIT recompilation takes about a minute of load, and slows the grain's longer code path more than the client's.
+    private const int WarmUpSteps = 3;
+    private const int WarmUpStepSeconds = 10;
+
     private static readonly TimeSpan Ttl = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Round = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(6);
 
     public static async Task<int> RunAsync(string[] args)
     {
         if (NumberOption.Seconds.Parse("grains", args) is not { } seconds)
             return 2;
-        // The server is started only to provide a private PostgreSQL.
-        await using SiloUnderTest server = await SiloUnderTest.StartAsync();
+        return await StopSignals.RunAsync(stopped => RunAsync(seconds, stopped));
+    }
+
+    private static async Task RunAsync(int seconds, CancellationToken stopped)
+    {
+        Console.WriteLine(MachineDescription.Description);
+        await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Configuration["ConnectionStrings:shop"] = PostgresServer.FindAll(server.DataFolder)[0].ConnectionString("grains");
-        builder.Configuration["Coordinator:DataFolder"] = Path.Combine(server.DataFolder, "grains");
+        builder.Configuration["ConnectionStrings:shop"] = database.ConnectionString;
+        builder.Configuration["Coordinator:DataFolder"] = Path.Combine(database.Folder, "grains");
         builder.UseOrleans(silo => silo.UseLocalhostClustering(ServerProcess.FreePort(), gatewayPort: 0).UseCoordinator("shop"));
         using IHost host = builder.Build();
-        await host.StartAsync();
+        await host.StartAsync(stopped);
         CoordinatorClient client = host.Services.GetRequiredService<CoordinatorClient>();
         IGrainFactory grains = host.Services.GetRequiredService<IGrainFactory>();
 
-        async Task UseClientAsync(string name) => await (await client.Locks.AcquireAsync(name, Ttl)).ReleaseAsync();
+        async Task UseClientAsync(string name) => await (await client.Locks.AcquireAsync(name, Ttl, stopped)).ReleaseAsync(stopped);
         async Task UseGrainAsync(string name)
         {
             ILockGrain grain = grains.GetGrain<ILockGrain>(name);
-            LockGrant grant = await grain.TryAcquireAsync(Ttl, wait: Ttl) ?? throw new InvalidOperationException($"The free lock {name} was not acquired.");
-            await grain.ReleaseAsync(grant, CancellationToken.None);
+            LockGrant grant = await grain.TryAcquireAsync(Ttl, wait: Ttl, stopped)
+                ?? throw new InvalidOperationException($"The free lock {name} was not acquired.");
+            await grain.ReleaseAsync(grant, stopped);
         }
 
-        Console.WriteLine($"{"workers",7} {"client locks/s",15} {"grain locks/s",15} {"ratio",7}");
-        foreach (int workers in (int[])[100, 1])
+        async Task CompareAsync(string phase, int workers, int secondsEach)
         {
-            await MeasureAsync(UseClientAsync, workers, WarmUp);
-            await MeasureAsync(UseGrainAsync, workers, WarmUp);
             List<(double Client, double Grain)> rounds = [];
-            while (rounds.Count * Round.TotalSeconds < seconds)
+            while (rounds.Count * Round.TotalSeconds < secondsEach)
                 rounds.Add((await MeasureAsync(UseClientAsync, workers, Round), await MeasureAsync(UseGrainAsync, workers, Round)));
             (double ofClient, double ofGrain) = (rounds.Average(round => round.Client), rounds.Average(round => round.Grain));
-            Console.WriteLine($"{workers,7} {ofClient,15:N0} {ofGrain,15:N0} {ofGrain / ofClient,7:F2}");
+            Console.WriteLine($"{phase,-8} {workers,7} {ofClient,15:N0} {ofGrain,15:N0} {ofGrain / ofClient,7:F2}");
         }
-        await host.StopAsync();
-        return 0;
+
+        Console.WriteLine($"{"phase",-8} {"workers",7} {"client locks/s",15} {"grain locks/s",15} {"ratio",7}");
+        for (int step = 0; step < WarmUpSteps; step++)
+            await CompareAsync(step == 0 ? "cold" : "warm-up", workers: 100, WarmUpStepSeconds);
+        await CompareAsync("warm", workers: 100, seconds);
+        await CompareAsync("warm", workers: 1, seconds);
+        await host.StopAsync(CancellationToken.None);
     }
 
     private static async Task<double> MeasureAsync(Func<string, Task> acquireAndRelease, int workers, TimeSpan duration)

@@ -34,6 +34,8 @@ return args switch
     [LockBenchmarkApp.Command, .. string[] rest] => await LockBenchmarkApp.RunAsync(rest),
     ["takeover", .. string[] rest] => await TakeoverBenchmark.RunAsync(rest),
     [TakeoverBenchmarkApp.Command, .. string[] rest] => TakeoverBenchmarkApp.Run(rest),
+    ["starved-silo"] => await StarvedSiloBenchmark.RunAsync(),
+    [StarvedSiloBenchmark.SiloCommand, .. string[] rest] => StarvedSiloBenchmark.RunSilo(rest),
     ["snapshots", .. string[] rest] => await SnapshotCostBenchmark.RunAsync(rest),
     ["footprint", "start", .. string[] rest] => await StartupCostBenchmark.RunAsync(rest),
     ["footprint", .. string[] rest] => await FootprintBenchmark.RunAsync(rest),
@@ -89,6 +91,7 @@ static int Usage()
           takeover [ROW]... [--rounds N]           effect of a killed, paused or starved application instance on another instance's
                                                    locks; N rounds (default 3); rows, or prefixes of them: kill-standby, kill-primary,
                                                    starve, half-core, ttl2-kill, ttl2-pause, ttl3-kill and ttl3-pause
+          starved-silo                             how long one of an application's three silos can block its thread pool and keep its lock
           snapshots [--rounds N]                   WAL of 100000 in-application locks with and without 20 MB of settings, and N takeovers
                                                    (default 3) with the longest log; --baseline FOLDER adds another build of this program
           footprint start [--rounds N]             CPU time to an application's first lock, in N rounds (default 5); each --baseline FOLDER

@@ -40,6 +40,12 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
         });
         if (args[2].Length > 0)
             builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Seconds(args[2]));
+        return Serve(builder);
+    }
+
+    /// <summary>Starts an application that has a Coordinator client, and executes the commands.</summary>
+    public static int Serve(HostApplicationBuilder builder)
+    {
         using IHost host = builder.Build();
         host.Start();
         TakeoverBenchmarkApp application = new(host.Services.GetRequiredService<CoordinatorClient>());
@@ -57,8 +63,8 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
     {
         switch (line.Split(' '))
         {
-            case ["hold"]:
-                _held.Add(await AcquireAsync("orders/42"));
+            case ["hold", .. var name]:
+                _held.Add(await AcquireAsync(name.FirstOrDefault("orders/42")));
                 _held[^1].LostToken.Register(() => Console.WriteLine("lost"));
                 return "held";
             case ["probe"]:
