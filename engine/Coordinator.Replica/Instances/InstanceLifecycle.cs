@@ -1,0 +1,260 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.Instances;
+
+/// <summary>
+/// Decides when an application instance starts, follows, takes over and restarts, and which cause it reports while it
+/// cannot serve requests. The hosts of both connection modes supply the evidence and perform the steps.
+/// </summary>
+/// <remarks>
+/// Invariant: no failure is final. Every state except <see cref="InstanceState.Stopped"/> leads back to a role.
+/// <para>Safety does not depend on this type. Two instances can both be in <see cref="InstanceState.Primary"/>, but the
+/// epoch lets only one of them write (safety rules 2 to 6). All times come from the instance's monotonic clock.</para>
+/// </remarks>
+/// <param name="isResettable">Whether the instance accepts a database that a developer or a test has emptied.</param>
+internal sealed class InstanceLifecycle(bool isResettable)
+{
+    /// <summary>The longest time for which the application's startup and brief requests wait for a host.</summary>
+    public static readonly TimeSpan MaxStart = TimeSpan.FromSeconds(15);
+
+    /// <summary>The delay before a host reconnects to the database, or looks for a role again.</summary>
+    public static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The time that waiting requests get to connect and complete after the host has become ready.</summary>
+    private static readonly TimeSpan FirstResponseTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinRestartDelay = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MaxRestartDelay = TimeSpan.FromSeconds(10);
+
+    /// <summary>The restart delay while the database is unavailable. Such an attempt costs only a connection.</summary>
+    private static readonly TimeSpan UnavailableDelay = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The delay after an error that only an operator can fix. It is long because each restart leaves a row in Orleans'
+    /// membership table for a week, and each claim keeps a healthy instance from taking over.
+    /// </summary>
+    private static readonly TimeSpan RejectedDelay = TimeSpan.FromMinutes(1);
+
+    /// <summary>How long the primary role is left to other instances after the peers have failed to start.</summary>
+    private static readonly TimeSpan ClaimDelay = TimeSpan.FromSeconds(5);
+
+    /// <summary>Peers that stop sooner than this have not really started.</summary>
+    private static readonly TimeSpan MinPeerRun = TimeSpan.FromSeconds(5);
+    private const int MaxShortPeerRuns = 3;
+
+    private static readonly InstanceFailure DatabaseReturned =
+        new("The database is available again, and this instance is waiting for the primary instance.", InstanceFailureKind.Other);
+
+    private TimeSpan _attemptStartedAt;
+    private TimeSpan _restartDelay = MinRestartDelay;
+    private bool _hasSkippedDelay;
+    private bool _awaitsDatabase;
+
+    // These fields describe the current host.
+    private bool _hasJoined;
+    private TimeSpan _checkedAt;
+    private Guid? _followed;
+    private TimeSpan _claimsFrom;
+    private TimeSpan _peersStartedAt;
+    private int _shortPeerRuns;
+
+    public InstanceStatus Status { get; private set; } = new();
+
+    /// <summary>The address with which the current host last claimed the primary role, unless it has resigned.</summary>
+    public Guid? Claimed { get; private set; }
+
+    private InstanceState State => Status.State;
+
+    private bool HasHost => State is not (InstanceState.NotStarted or InstanceState.Starting or InstanceState.Restarting or InstanceState.Stopped);
+
+    /// <summary>Begins an attempt to start a host. Requests wait only for the first attempt.</summary>
+    public void OnStarting(TimeSpan now)
+    {
+        if (State == InstanceState.NotStarted)
+            Status = Status with { StartEndsAt = now + MaxStart };
+        _attemptStartedAt = now;
+        Enter(InstanceState.Starting);
+    }
+
+    /// <summary>Records that a host runs. The method has no effect if that host was already reported.</summary>
+    public void OnHostStarted(TimeSpan now)
+    {
+        if (HasHost)
+            return;
+        (_hasJoined, _checkedAt, _claimsFrom, _shortPeerRuns, Claimed) = (false, now, now, 0, null);
+        Enter(InstanceState.Searching);
+    }
+
+    /// <summary>Records that the host no longer serves requests. After a reset, requests wait for the next host.</summary>
+    public void OnHostStopping(TimeSpan now)
+    {
+        Enter(InstanceState.Restarting);
+        if (isResettable && State == InstanceState.Restarting)
+            Status = Status with { StartEndsAt = now + MaxStart };
+    }
+
+    /// <summary>Ends an attempt, and returns the delay before the next one.</summary>
+    /// <param name="failure">The cause, or null if the connection mode or the contents of the database changed.</param>
+    public TimeSpan OnAttemptEnded(TimeSpan now, InstanceFailure? failure)
+    {
+        TimeSpan duration = now - _attemptStartedAt;
+        Enter(InstanceState.Restarting);
+        if (failure is not null)
+            OnFailure(failure);
+        // A process pause is no reason to wait. Only an instance that is declared dead repeatedly backs off.
+        if (failure is null || (failure.Kind == InstanceFailureKind.DeclaredDead && (!_hasSkippedDelay || duration > MaxRestartDelay)))
+        {
+            _hasSkippedDelay |= failure is not null;
+            _restartDelay = MinRestartDelay;
+            return TimeSpan.Zero;
+        }
+        return _restartDelay = failure.Kind switch
+        {
+            InstanceFailureKind.DatabaseUnavailable => UnavailableDelay,
+            InstanceFailureKind.ClusterRejected when !isResettable => RejectedDelay,
+            _ when duration > RejectedDelay => MinRestartDelay,
+            _ => ExponentialBackoff.GetDelay(_restartDelay, MaxRestartDelay, doublings: 1),
+        };
+    }
+
+    public void OnStopped() => Status = Status with { State = InstanceState.Stopped, StartEndsAt = TimeSpan.MinValue };
+
+    /// <summary>Ends an outage, and returns whether the current host is ready for the first time.</summary>
+    public bool OnReady(TimeSpan now)
+    {
+        bool joins = !_hasJoined;
+        (_hasJoined, _checkedAt, _awaitsDatabase) = (true, now, false);
+        Status = new InstanceStatus
+        {
+            State = State,
+            StartEndsAt = joins && now < Status.StartEndsAt ? now + FirstResponseTimeout : Status.StartEndsAt,
+            HasSettled = true,
+        };
+        return joins;
+    }
+
+    /// <summary>Records that the host is not ready, and returns whether to look for the cause now.</summary>
+    public bool OnNotReady(TimeSpan now)
+    {
+        if (now - _checkedAt < CheckInterval)
+            return false;
+        _checkedAt = now;
+        return true;
+    }
+
+    /// <summary>Returns the delay before the next check of the host's readiness.</summary>
+    public TimeSpan GetCheckDelay(TimeSpan now) => _hasJoined ? CheckInterval : TimeSpan.FromMilliseconds(now < Status.StartEndsAt ? 10 : 100);
+
+    /// <summary>Records the cause that was found after <see cref="OnNotReady"/>, or null if none was found.</summary>
+    public void OnDiagnosed(InstanceFailure? cause)
+    {
+        if ((cause ?? (_awaitsDatabase ? DatabaseReturned : null)) is not { } failure)
+            return;
+        // A restarting database reports several errors, which are one outage.
+        Record(failure, logsChange: IsRejection(failure));
+        _awaitsDatabase = failure.Kind == InstanceFailureKind.DatabaseUnavailable;
+    }
+
+    /// <summary>Records a failure that a host or an attempt has reported.</summary>
+    public void OnFailure(InstanceFailure failure)
+    {
+        Record(failure, logsChange: true);
+        // A successful probe does not refute the failures that a running host reports about its own connections.
+        _awaitsDatabase = failure.Kind == InstanceFailureKind.DatabaseUnavailable && !HasHost;
+    }
+
+    /// <summary>Records the role of an instance with direct connections, where Orleans places the peer's grain.</summary>
+    public void OnPlaced(bool isPrimary, bool isReady)
+    {
+        if (HasHost)
+            Enter(isPrimary ? InstanceState.Primary : isReady ? InstanceState.Following : InstanceState.Searching);
+    }
+
+    /// <summary>Chooses the next step of an instance that communicates through the database.</summary>
+    public InstanceStep Next(TimeSpan now, InstanceObservation seen)
+    {
+        switch (State)
+        {
+            case InstanceState.Following:
+                return seen.Primary == _followed && seen is { IsPrimaryConnected: true, HasPrimaryFailed: false, HasLinkEnded: false }
+                    ? InstanceStep.Wait
+                    : Enter(InstanceState.Searching, InstanceStep.CloseLink);
+            // The peers keep running until there is another primary to follow, because this instance might claim again.
+            case InstanceState.Primary when seen.Primary != seen.Own:
+                return Enter(InstanceState.Searching);
+            case InstanceState.Primary:
+                return seen.PeerFailure is { } failure ? OnPeersEnded(now, failure) : InstanceStep.Wait;
+            default:
+                return HasHost ? ChooseRole(now, seen) : InstanceStep.Wait;
+        }
+    }
+
+    /// <summary>Records that <see cref="InstanceStep.Claim"/> has written the given address.</summary>
+    public void OnClaimed(Guid address) => Claimed = address;
+
+    public void OnPeersStarted()
+    {
+        if (HasHost)
+            Enter(InstanceState.Primary);
+    }
+
+    /// <summary>Records that the peers cannot run here. The caller performs <see cref="InstanceStep.Resign"/>.</summary>
+    public void OnPeersRejected(TimeSpan now, InstanceFailure failure)
+    {
+        OnFailure(failure);
+        (Claimed, _shortPeerRuns) = (null, 0);
+        _claimsFrom = now + (failure.Kind == InstanceFailureKind.ClusterRejected ? RejectedDelay : ClaimDelay);
+        if (HasHost)
+            Enter(InstanceState.Searching);
+    }
+
+    /// <summary>Records that the connection for messages has broken, which also ends the link.</summary>
+    public void OnDisconnected()
+    {
+        if (HasHost)
+            Enter(InstanceState.Reconnecting);
+    }
+
+    private static bool IsRejection(InstanceFailure failure) => failure.Kind is InstanceFailureKind.DatabaseRejected or InstanceFailureKind.ConnectionRejected;
+
+    private InstanceStep ChooseRole(TimeSpan now, InstanceObservation seen)
+    {
+        bool isOwn = seen.Primary == seen.Own;
+        // After a reconnect, the row still has this instance's previous address, and no other instance must judge it.
+        bool isFree = seen.Primary is null || seen.HasPrimaryFailed || seen.Primary == Claimed;
+        if (!isOwn && !isFree && seen.IsPrimaryConnected)
+        {
+            _followed = seen.Primary;
+            return Enter(InstanceState.Following, InstanceStep.OpenLink);
+        }
+        if (!(isOwn || isFree) || now < _claimsFrom)
+            return Enter(InstanceState.Searching);
+        _peersStartedAt = now;
+        return Enter(InstanceState.TakingOver, isOwn ? InstanceStep.StartPeers : InstanceStep.Claim);
+    }
+
+    private InstanceStep OnPeersEnded(TimeSpan now, string failure)
+    {
+        _shortPeerRuns = now - _peersStartedAt < MinPeerRun ? _shortPeerRuns + 1 : 0;
+        if (_shortPeerRuns < MaxShortPeerRuns)
+            return Enter(InstanceState.Searching, InstanceStep.StopPeers);
+        OnPeersRejected(now, new InstanceFailure(failure, InstanceFailureKind.ClusterRejected));
+        return InstanceStep.Resign;
+    }
+
+    private void Record(InstanceFailure failure, bool logsChange) => Status = Status with
+    {
+        Problem = failure.Message,
+        IsProblemPermanent = failure.Kind == InstanceFailureKind.DatabaseRejected || (failure.Kind == InstanceFailureKind.ClusterRejected && !isResettable),
+        LoggedProblem = Status.Problem is null || (logsChange && Status.Problem != failure.Message) ? failure.Message : Status.LoggedProblem,
+        StartEndsAt = TimeSpan.MinValue,
+        HasSettled = Status.HasSettled || IsRejection(failure),
+    };
+
+    private InstanceStep Enter(InstanceState state, InstanceStep step = InstanceStep.Wait)
+    {
+        if (State != state && State != InstanceState.Stopped)
+            Status = Status with { State = state };
+        return step;
+    }
+}
