@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
+using Coordinator.Replica.Instances;
 using Coordinator.Server.Instances;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
@@ -121,7 +122,8 @@ public class InApplicationOutageTests(PostgresServer server) : InApplicationTest
         await block.ExecuteNonQueryAsync();
         IHost instance = Add(Builder());
         InstanceAvailabilityTracker availability = instance.Services.GetRequiredService<InstanceAvailabilityTracker>();
-        availability.Report(new InstanceFailure("The database is unavailable.", InstanceFailureKind.DatabaseUnavailable));
+        instance.Services.GetRequiredService<InstanceLifecycleDriver>()
+            .Report(new InstanceFailure("The database is unavailable.", InstanceFailureKind.DatabaseUnavailable));
 
         Task starting = instance.StartAsync();
         using CancellationTokenSource timeout = new(WaitTimeout);

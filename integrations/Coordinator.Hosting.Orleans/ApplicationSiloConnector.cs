@@ -19,7 +19,8 @@ namespace Coordinator.Hosting.Orleans;
 /// Connects the settings, endpoints and health checks to the groups in the application's own silo. This service starts
 /// directly after Orleans, which owns the groups.
 /// </summary>
-internal sealed class ApplicationSiloConnector(IServiceProvider services, InApplicationSettingsSource settings, InstanceAvailabilityTracker availability)
+internal sealed class ApplicationSiloConnector(
+    IServiceProvider services, InApplicationSettingsSource settings, InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability)
     : ILocalSilo, IHostedLifecycleService
 {
     private volatile RunningSiloHost? _running;
@@ -63,7 +64,8 @@ internal sealed class ApplicationSiloConnector(IServiceProvider services, InAppl
             new GroupsHost(groups, services.GetRequiredService<DatabaseOwnership>(), silo.Name), groups.Founded, silo.SiloAddress.Endpoint.Address,
             services.GetRequiredService<SiloStoppingSignal>().Token);
         Database.Tables = OrleansTables.SourceOf(services);
-        availability.BeginStart();
+        lifecycle.Apply((machine, now) => machine.OnStarting(now));
+        _running.Ending.Register(() => lifecycle.Apply((machine, _) => machine.OnStopped()));
         HttpInterfaceOptions interfaces = services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
         _following = Task.WhenAll(
             availability.FollowAsync(_running, Database),

@@ -23,7 +23,10 @@ internal static class InApplicationRegistration
             settings.Service.AddTo(sources);
         services.AddSingleton(settings);
         services.AddSingleton<OutageSignal>();
-        services.AddSingleton(provider => new InstanceAvailabilityTracker(provider.GetRequiredService<OutageSignal>(), settings.IsResettable, LogOf(provider))
+        // The application's TimeProvider is not used, because tests replace it with a clock that does not advance.
+        services.AddSingleton(provider => new InstanceLifecycleDriver(
+            settings.IsResettable, TimeProvider.System, LogOf(provider), provider.GetRequiredService<OutageSignal>().Set));
+        services.AddSingleton(provider => new InstanceAvailabilityTracker(provider.GetRequiredService<InstanceLifecycleDriver>(), LogOf(provider))
         {
             ProblemBeforeStart = settings.IsInApplicationSilo
                 ? "The Orleans silo that hosts Coordinator has not started yet. Move this work to a startup task that is registered after UseOrleans."

@@ -108,8 +108,9 @@ internal sealed class InApplicationSettingsSource(
         if (IsInApplicationSilo)
             throw new InvalidOperationException("Its Orleans silo is not running. Drop the rollout in the console or with coordctl.");
         InstanceOptions options = read();
+        InstanceLifecycleDriver lifecycle = new(IsResettable, TimeProvider.System, NullLogger.Instance);
         await new InstanceSiloRunner(
-            options, _interfaces, InstanceDatabase.Of(options), IsResettable, NullLoggerFactory.Instance, ServeAsync, _ => { }, cancellationToken).RunAsync();
+            options, _interfaces, InstanceDatabase.Of(options), lifecycle, NullLoggerFactory.Instance, ServeAsync, cancellationToken).RunAsync();
 
         async Task ServeAsync(RunningSiloHost running, CancellationTokenSource ending)
         {

@@ -1,10 +1,10 @@
-using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Coordinator.Peers.Startup;
+using Coordinator.Replica.Instances;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Instances.WarmUp;
@@ -29,7 +29,7 @@ namespace Coordinator.InApplication;
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class InApplicationSiloHost(
     IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InApplicationSettingsSource settings,
-    InstanceAvailabilityTracker availability, IServiceProvider services, ILoggerFactory loggers)
+    InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability, IServiceProvider services, ILoggerFactory loggers)
     : ILocalSilo, IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
@@ -39,17 +39,6 @@ internal sealed class InApplicationSiloHost(
     /// The time that is allowed for shutdown steps that need no database, such as notifying the other instances.
     /// </summary>
     private static readonly TimeSpan LastTimeout = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(10);
-
-    /// <summary>The retry delay while the database is unavailable. Such an attempt costs only a connection.</summary>
-    private static readonly TimeSpan UnavailablePause = TimeSpan.FromSeconds(1);
-
-    /// <summary>
-    /// The retry delay after an error that only an operator can fix. It is long because each attempt leaves a row in
-    /// Orleans' membership table for a week.
-    /// </summary>
-    private static readonly TimeSpan RejectedPause = TimeSpan.FromMinutes(1);
 
     private readonly ILogger _log = loggers.CreateLogger(InstanceLogMessages.Category);
     private readonly CancellationTokenSource _stopping = new();
@@ -93,7 +82,7 @@ internal sealed class InApplicationSiloHost(
 
     /// <summary>
     /// Starts the silo before the application's own hosted services, so that locks and settings are available to them.
-    /// If the database is rejected, or the silo is not ready within <see cref="InstanceAvailabilityTracker.MaxStart"/>,
+    /// If the database is rejected, or the silo is not ready within <see cref="InstanceLifecycle.MaxStart"/>,
     /// application startup continues and the first requests wait instead.
     /// </summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
@@ -180,7 +169,8 @@ internal sealed class InApplicationSiloHost(
         {
             if (_runs is not null || _stopping.IsCancellationRequested)
                 return;
-            availability.BeginStart();
+            lifecycle.Apply((machine, now) => machine.OnStarting(now));
+            _stopping.Token.Register(() => lifecycle.Apply((machine, _) => machine.OnStopped()));
             _runs = Task.Run(RunAsync, CancellationToken.None);
         }
     }
@@ -213,46 +203,30 @@ internal sealed class InApplicationSiloHost(
     private async Task RunAsync()
     {
         InstanceSiloRunner? run = null;
-        TimeSpan pause = MinPause;
-        bool hasSkippedDelay = false;
         while (!_stopping.IsCancellationRequested)
         {
-            long startedAt = Stopwatch.GetTimestamp();
-            InstanceFailure failure;
+            InstanceFailure? failure = null;
+            lifecycle.Apply((machine, now) => machine.OnStarting(now));
             try
             {
-                run ??= new InstanceSiloRunner(
-                    options.Value, interfaces.Value, Database, availability.IsResettable, loggers, ServeAsync, availability.Report, _stopping.Token)
+                run ??= new InstanceSiloRunner(options.Value, interfaces.Value, Database, lifecycle, loggers, ServeAsync, _stopping.Token)
                 {
                     SessionTtl = services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue.SessionTtl,
                 };
                 await run.RunAsync();
-                // The connection mode or the contents of the database have changed, so restart immediately.
-                pause = MinPause;
-                continue;
             }
             // Orleans reports a canceled start in many ways, and none of them is a failure.
             catch (Exception) when (_stopping.IsCancellationRequested)
             {
                 return;
             }
-            // A process pause is no reason to wait. Only an instance that is declared dead repeatedly backs off.
-            catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead && (!hasSkippedDelay || Stopwatch.GetElapsedTime(startedAt) > MaxPause))
-            {
-                availability.Report(InstanceFailure.Of(e));
-                (pause, hasSkippedDelay) = (MinPause, true);
-                continue;
-            }
             catch (Exception e)
             {
-                availability.Report(failure = InstanceFailure.Of(e));
+                failure = InstanceFailureClassifier.Classify(e);
             }
-            pause = failure.Kind == InstanceFailureKind.DatabaseUnavailable ? UnavailablePause
-                : failure.Kind == InstanceFailureKind.ClusterRejected && !availability.IsResettable ? RejectedPause
-                : Stopwatch.GetElapsedTime(startedAt) > RejectedPause ? MinPause
-                : ExponentialBackoff.GetDelay(pause, MaxPause, doublings: 1);
             // Add jitter, so that instances do not all retry at once after a shared failure.
-            await Task.Delay(ExponentialBackoff.ApplyJitter(pause, Random.Shared), _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            TimeSpan delay = ExponentialBackoff.ApplyJitter(lifecycle.Apply((machine, now) => machine.OnAttemptEnded(now, failure)), Random.Shared);
+            await Task.Delay(delay, lifecycle.Time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -281,8 +255,6 @@ internal sealed class InApplicationSiloHost(
             // Close the connections before the silo stops, so that clients use the route or wait for the next silo.
             await ending.CancelAsync();
             await following;
-            if (availability.IsResettable && !_stopping.IsCancellationRequested)
-                availability.BeginStart();
         }
     }
 }

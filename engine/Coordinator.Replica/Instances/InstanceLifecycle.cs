@@ -51,7 +51,6 @@ internal sealed class InstanceLifecycle(bool isResettable)
     private bool _awaitsDatabase;
 
     // These fields describe the current host.
-    private bool _hasJoined;
     private TimeSpan _checkedAt;
     private Guid? _followed;
     private TimeSpan _claimsFrom;
@@ -62,6 +61,9 @@ internal sealed class InstanceLifecycle(bool isResettable)
 
     /// <summary>The address with which the current host last claimed the primary role, unless it has resigned.</summary>
     public Guid? Claimed { get; private set; }
+
+    /// <summary>Whether the current host has been ready.</summary>
+    public bool HasJoined { get; private set; }
 
     private InstanceState State => Status.State;
 
@@ -81,7 +83,7 @@ internal sealed class InstanceLifecycle(bool isResettable)
     {
         if (HasHost)
             return;
-        (_hasJoined, _checkedAt, _claimsFrom, _shortPeerRuns, Claimed) = (false, now, now, 0, null);
+        (HasJoined, _checkedAt, _claimsFrom, _shortPeerRuns, Claimed) = (false, now, now, 0, null);
         Enter(InstanceState.Searching);
     }
 
@@ -119,18 +121,17 @@ internal sealed class InstanceLifecycle(bool isResettable)
 
     public void OnStopped() => Status = Status with { State = InstanceState.Stopped, StartEndsAt = TimeSpan.MinValue };
 
-    /// <summary>Ends an outage, and returns whether the current host is ready for the first time.</summary>
-    public bool OnReady(TimeSpan now)
+    /// <summary>Records that the host can serve requests, which ends an outage.</summary>
+    public void OnReady(TimeSpan now)
     {
-        bool joins = !_hasJoined;
-        (_hasJoined, _checkedAt, _awaitsDatabase) = (true, now, false);
+        bool joins = !HasJoined;
+        (HasJoined, _checkedAt, _awaitsDatabase) = (true, now, false);
         Status = new InstanceStatus
         {
             State = State,
             StartEndsAt = joins && now < Status.StartEndsAt ? now + FirstResponseTimeout : Status.StartEndsAt,
             HasSettled = true,
         };
-        return joins;
     }
 
     /// <summary>Records that the host is not ready, and returns whether to look for the cause now.</summary>
@@ -143,7 +144,7 @@ internal sealed class InstanceLifecycle(bool isResettable)
     }
 
     /// <summary>Returns the delay before the next check of the host's readiness.</summary>
-    public TimeSpan GetCheckDelay(TimeSpan now) => _hasJoined ? CheckInterval : TimeSpan.FromMilliseconds(now < Status.StartEndsAt ? 10 : 100);
+    public TimeSpan GetCheckDelay(TimeSpan now) => HasJoined ? CheckInterval : TimeSpan.FromMilliseconds(now < Status.StartEndsAt ? 10 : 100);
 
     /// <summary>Records the cause that was found after <see cref="OnNotReady"/>, or null if none was found.</summary>
     public void OnDiagnosed(InstanceFailure? cause)

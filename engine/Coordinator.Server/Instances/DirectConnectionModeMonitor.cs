@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
+using Coordinator.Replica.Instances;
 using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
 using Npgsql;

@@ -1,3 +1,5 @@
+using Coordinator.Replica.Instances;
+
 namespace Coordinator.Server.Instances;
 
 /// <summary>
@@ -40,6 +42,9 @@ internal static partial class InstanceLogMessages
 
     [LoggerMessage(4541, LogLevel.Debug, "This instance rejected a client stream on its silo port: {Why}")]
     public static partial void StreamRejected(ILogger log, string why);
+
+    [LoggerMessage(4547, LogLevel.Debug, "This instance changed its state from {Previous} to {Current}")]
+    public static partial void StateChanged(ILogger log, InstanceState previous, InstanceState current);
 
     [LoggerMessage(4548, LogLevel.Debug, "This instance failed to look up or reach the primary instance: {Why}")]
     public static partial void PrimaryNotFound(ILogger log, string why);

@@ -6,6 +6,7 @@ using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Failover;
+using Coordinator.Replica.Instances;
 using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances.Streams;
@@ -15,37 +16,15 @@ using Orleans.Configuration;
 
 namespace Coordinator.Server.Instances;
 
-/// <summary>The host that currently serves the application.</summary>
-/// <param name="Bootstrapped">Completes with the cluster id when it is known.</param>
-/// <param name="Address">The address for other instances, or null if they communicate through the database.</param>
-/// <param name="Ending">Canceled before the host stops.</param>
-internal sealed record RunningSiloHost(SiloHost Host, Task<Guid> Bootstrapped, IPAddress? Address, CancellationToken Ending)
-{
-    /// <summary>The route to the primary instance, or null if the instances communicate through the database.</summary>
-    public PrimaryStreamConnector? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryStreamConnector>();
-
-    public bool IsReady => Bootstrapped.IsCompletedSuccessfully && (Host.IsReady || Route is { IsOverridden: true });
-
-    /// <summary>Whether a group reports that its database has failed. A route to the primary can still exist.</summary>
-    public bool HasDatabaseOutage => !Host.IsReady && Host.Groups.Any(group => !group.IsReady && group.FindOutage() is not null);
-
-    /// <summary>The reason why the database recently rejected a connection of the peer, or null.</summary>
-    public string? RecentRejection => Host.DatabaseHealth?.RecentRejection;
-}
-
 /// <summary>
 /// Runs an application instance's silo in the cluster's current connection mode. The instances either connect directly
 /// with Orleans or exchange messages through the database. When one instance changes the mode, all instances switch to
 /// it.
 /// </summary>
-/// <param name="isResettable">
-/// Whether to accept a database that was emptied or recreated, as developers and tests often do.
-/// </param>
 /// <param name="serve">Makes a host available to the application until the host fails or must stop.</param>
-/// <param name="report">Receives the failures that a host survives.</param>
 internal sealed class InstanceSiloRunner(
-    InstanceOptions options, HttpInterfaceOptions interfaces, InstanceDatabase database, bool isResettable, ILoggerFactory loggers,
-    Func<RunningSiloHost, CancellationTokenSource, Task> serve, Action<InstanceFailure> report, CancellationToken stopping)
+    InstanceOptions options, HttpInterfaceOptions interfaces, InstanceDatabase database, InstanceLifecycleDriver lifecycle, ILoggerFactory loggers,
+    Func<RunningSiloHost, CancellationTokenSource, Task> serve, CancellationToken stopping)
 {
     /// <summary>
     /// The first port to try when looking for a free silo port. It differs from the default Orleans port, because the
@@ -77,7 +56,7 @@ internal sealed class InstanceSiloRunner(
         string? shared = _folder.Value;
         using DataFolder? folder = shared is null ? null : DataFolder.OpenAdditional(shared).Folder;
         ServerOptions silo = ServerOptionsFor(folder, shared);
-        MissingClusterPolicy guard = _guard ??= new MissingClusterPolicy(database, silo.DurabilityMarker, isResettable, _log);
+        MissingClusterPolicy guard = _guard ??= new MissingClusterPolicy(database, silo.DurabilityMarker, lifecycle.IsResettable, _log);
         await using ConnectionSource tables = database.OpenTables();
         await AdmitAsync(guard, tables);
         database.Tables = tables;
@@ -128,7 +107,7 @@ internal sealed class InstanceSiloRunner(
 
     private async Task RunHostsAsync(ConnectionSource tables, ServerOptions silo, CancellationToken lost)
     {
-        using QuietLoggerFactory quiet = new(loggers, isResettable);
+        using QuietLoggerFactory quiet = new(loggers, lifecycle.IsResettable);
         await using SiloTlsCertificateManager? keys =
             await _mode.IsThroughDatabaseAsync(tables, _guard!.IsNewCluster, stopping) ? null : await OpenKeysAsync(tables);
         Task direct = Task.CompletedTask;
@@ -142,8 +121,8 @@ internal sealed class InstanceSiloRunner(
             }
             direct = ReleaseAfterAsync(direct, keys, tables);
             using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping, lost);
-            await DatabaseOwnership.WaitForSilosAsync(tables, problem => report(new(problem, InstanceFailureKind.Other)), ending.Token);
-            await using DatabaseTransportHost host = new(database, silo, HeartbeatTimeout, _guard.IsLostAsync, report, quiet);
+            await DatabaseOwnership.WaitForSilosAsync(tables, problem => lifecycle.Report(new(problem, InstanceFailureKind.Other)), ending.Token);
+            await using DatabaseTransportHost host = new(database, silo, HeartbeatTimeout, _guard.IsLostAsync, lifecycle, quiet);
             await ServeAsync(host, host.Bootstrapped, address: null, ending);
         }
         finally
@@ -208,7 +187,7 @@ internal sealed class InstanceSiloRunner(
         SiloTlsCertificateManager keys, ConnectionSource tables, ServerOptions silo, ILoggerFactory quiet, CancellationToken lost)
     {
         IPAddress address = options.Address ?? await InstanceAddressResolver.TowardsAsync(database.ConnectionString, stopping);
-        DirectConnectionModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, report, _log);
+        DirectConnectionModeMonitor monitor = new(tables, keys, address, () => _running is { IsReady: true }, lifecycle.Report, _log);
         OrleansHostOptions orleans = new()
         {
             Address = address,
@@ -265,7 +244,7 @@ internal sealed class InstanceSiloRunner(
         {
             Folder = InstanceFolderResolver.MarkersIn(shared),
             TrustStorage = options.TrustStorage,
-            AcceptsReset = isResettable,
+            AcceptsReset = lifecycle.IsResettable,
             Memory = _committedPositionCache,
         },
         // Use a single Raft peer. All peers would share one database, so more peers would multiply the writes without

@@ -11,12 +11,13 @@ internal sealed class OutageSignal
     /// <summary>A task that completes with the reason when an outage begins.</summary>
     public Task<string> Begun => _begun.Task;
 
-    public void Begin(string why) => _begun.TrySetResult(why);
-
-    public void End()
+    /// <summary>Begins an outage or changes its reason. Null ends the outage. Calls must not overlap.</summary>
+    public void Set(string? why)
     {
         if (_begun.Task.IsCompleted)
             _begun = NewBegun();
+        if (why is not null)
+            _begun.SetResult(why);
     }
 
     private static TaskCompletionSource<string> NewBegun() => new(TaskCreationOptions.RunContinuationsAsynchronously);

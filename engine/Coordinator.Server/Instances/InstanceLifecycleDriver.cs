@@ -1,0 +1,67 @@
+using Coordinator.Replica.Instances;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Gives an instance's <see cref="InstanceLifecycle"/> its clock, and publishes and logs its status. This type is
+/// thread-safe.
+/// </summary>
+/// <param name="problemChanged">Receives each new problem, or null when an outage ends. It must not block.</param>
+internal sealed class InstanceLifecycleDriver(bool isResettable, TimeProvider time, ILogger log, Action<string?>? problemChanged = null)
+{
+    private readonly InstanceLifecycle _machine = new(isResettable);
+    private readonly Lock _gate = new();
+    private readonly ExceptionSafeLogger _log = new(log);
+    private readonly TaskCompletionSource _settled = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile InstanceStatus _status = new();
+
+    /// <summary>Whether to accept a database that was emptied or recreated, as developers and tests often do.</summary>
+    public bool IsResettable => isResettable;
+
+    public TimeProvider Time => time;
+
+    public InstanceStatus Status => _status;
+
+    /// <inheritdoc cref="Client.Machine.ILocalServer.IsStarting"/>
+    public bool IsStarting => Now < _status.StartEndsAt;
+
+    /// <summary>Completes when <see cref="InstanceStatus.HasSettled"/> becomes true.</summary>
+    public Task Settled => _settled.Task;
+
+    private TimeSpan Now => time.GetElapsedTime(0);
+
+    /// <inheritdoc cref="InstanceLifecycle.OnFailure"/>
+    public void Report(InstanceFailure failure) => Apply((machine, _) => machine.OnFailure(failure));
+
+    /// <summary>Passes an input to the machine, together with the current time.</summary>
+    public void Apply(Action<InstanceLifecycle, TimeSpan> input) => Apply((machine, now) =>
+    {
+        input(machine, now);
+        return true;
+    });
+
+    /// <summary>Passes an input to the machine, together with the current time, and returns the result.</summary>
+    public T Apply<T>(Func<InstanceLifecycle, TimeSpan, T> input)
+    {
+        T result;
+        InstanceStatus before, after;
+        lock (_gate)
+        {
+            result = input(_machine, Now);
+            (before, after) = (_status, _machine.Status);
+            // Notify first, so that a health check never lags behind the client's view.
+            if (after.Problem != before.Problem)
+                problemChanged?.Invoke(after.Problem);
+            _status = after;
+        }
+        if (after.State != before.State)
+            InstanceLogMessages.StateChanged(_log, before.State, after.State);
+        if (after.LoggedProblem is { } problem && problem != before.LoggedProblem)
+            InstanceLogMessages.TakesNoPart(_log, problem);
+        if (after.Problem is null && before.Problem is not null)
+            InstanceLogMessages.ServesAgain(_log);
+        if (after.HasSettled)
+            _settled.TrySetResult();
+        return result;
+    }
+}

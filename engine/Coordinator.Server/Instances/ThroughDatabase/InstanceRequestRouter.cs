@@ -1,0 +1,300 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Peers;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Access;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Links;
+using Coordinator.Silo.Links;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// Routes the requests of an instance that communicates through the database, either to its own peers or over a link to
+/// the primary instance. It also exchanges the instances' status over those links.
+/// </summary>
+/// <remarks>Invariant: the gateways stay the same when the primary changes, so clients keep their connections.</remarks>
+internal sealed class InstanceRequestRouter : IAsyncDisposable
+{
+    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// The minimum interval between status updates to other instances when only the log positions have changed. Other
+    /// status changes are sent immediately.
+    /// </summary>
+    private static readonly TimeSpan NumbersInterval = TimeSpan.FromSeconds(5);
+
+    private readonly ServerOptions _options;
+    private readonly ILoggerFactory _loggers;
+    private readonly Action<Exception> _fail;
+    private readonly SharedSiloLinkContext _context;
+    private readonly RemoteSiloStatusCache[] _others;
+    private readonly DatabaseTransportGateway[] _gateways;
+    private readonly ConcurrentDictionary<string, RemoteInstance> _remoteInstances = new(StringComparer.Ordinal);
+    private readonly TaskCompletionSource<Guid> _bootstrapped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile PrimaryInstancePeers? _primaryPeers;
+    private volatile InstanceLink? _link;
+    private volatile string _primary = "";
+    private SiloFacts? _reported;
+    private long _reportedAt;
+
+    /// <param name="fail">Receives the error if the primary instance belongs to another cluster.</param>
+    public InstanceRequestRouter(ServerOptions options, Action<Exception> fail, ILoggerFactory loggers)
+    {
+        (_options, _fail, _loggers) = (options, fail, loggers);
+        _context = InstanceLink.Context(
+            new LinkHandlers
+            {
+                Received = (_, _) => { },
+                FactsReceived = FactsReceived,
+                Answer = async call => call.Reply(await RespondAsync(call.Request, call.Abandoned)),
+            },
+            loggers.CreateLogger("Coordinator.InApplication.InstanceLink"));
+        ClusterTransport transport = new()
+        {
+            Send = (_, _) => { },
+            IsUp = instance => instance == _primary,
+            AskAsync = (_, request, abandoned) => _link is { } link ? link.RequestAsync(request, abandoned) : RespondAsync(request, abandoned),
+            Tell = _ => { },
+            ClusterKnown = _ => { },
+        };
+        _others = [.. Enumerable.Range(0, options.Groups).Select(group => new RemoteSiloStatusCache("", [], group, transport))];
+        _gateways = [.. _others.Select((others, group) => new DatabaseTransportGateway(
+            group, LeaderTimeout, others, () => _primaryPeers?.Groups.Gateways[group],
+            () => Replaced.Except(RemoteInstanceFacts.Select(facts => facts.Silo).Append(Name))))];
+        _gateways[0].SecretKeys = () => _primaryPeers is null
+            ? _others[0].SecretKeys()
+            : [.. RemoteInstanceFacts.Where(facts => facts.SecretKey != 0).Select(facts => new SiloEncryptionKeyId(facts.Silo, facts.SecretKey))];
+    }
+
+    public string Name { get; } = $"{Environment.MachineName}/{Guid.NewGuid().ToString()[..4]}";
+
+    /// <summary>Completes with the cluster id when it is known.</summary>
+    public Task<Guid> Bootstrapped => _bootstrapped.Task;
+
+    public IReadOnlyList<GroupGateway> Gateways => _gateways;
+
+    /// <summary>The failed primary instances that this instance has replaced.</summary>
+    public RecentlyFailedInstances Replaced { get; } = new(TimeProvider.System);
+
+    /// <summary>The peers that run in this instance, or null.</summary>
+    public PrimaryInstancePeers? Peers => _primaryPeers;
+
+    /// <summary>Completes when the last link to a primary instance has ended.</summary>
+    public Task LinkEnded { get; private set; } = Task.CompletedTask;
+
+    private uint SecretKeyId => SecretKey.IdOfFirst(_options.Interfaces.Secrets.EncryptionKeys);
+
+    private uint AnnouncedKeyId => RemoteInstanceFacts.Select(facts => facts.SecretKey).Prepend(SecretKeyId).FirstOrDefault(key => key != 0);
+
+    private IEnumerable<SiloFacts> RemoteInstanceFacts => _remoteInstances.Values.Select(asker => asker.Facts).OfType<SiloFacts>();
+
+    public async ValueTask DisposeAsync()
+    {
+        _bootstrapped.TrySetCanceled();
+        await Task.WhenAll(_gateways.Select(gateway => gateway.DisposeAsync().AsTask()));
+    }
+
+    /// <summary>Routes requests to this instance's own peers, and starts those peers unless they are running.</summary>
+    public async Task StartPeersAsync(InstanceDatabase database, CancellationToken cancellationToken)
+    {
+        Reach(Name);
+        _primaryPeers ??= await PrimaryInstancePeers.StartAsync(GroupOptions(database), PublishPeerFacts, _loggers, cancellationToken);
+    }
+
+    /// <summary>Routes requests to another instance.</summary>
+    public void OpenLink(MessageTableSocket socket, string primary)
+    {
+        InstanceLink link = new(socket, primary, begins: true, _context);
+        // A key from the configuration is announced only after it has become active.
+        Task? keyActivated = _options.Interfaces.Secrets.Pending?.Activated;
+        link.Report(DescribeSelf());
+        // Record the new primary instance before starting the link. The primary sends a status update immediately, and
+        // this instance accepts status updates only from the recorded primary.
+        _link = link;
+        Reach(primary);
+        LinkEnded = RunLinkAsync(link, keyActivated);
+    }
+
+    /// <summary>Ends the link to the primary instance, if there is one. Requests then wait for a new primary.</summary>
+    /// <param name="isStopping">Whether to give queued messages a short time to be sent.</param>
+    /// <returns>Whether the link was lost, that is, the primary instance did not close it.</returns>
+    public async Task<bool> CloseLinkAsync(bool isStopping)
+    {
+        if (_link is not { } link)
+            return false;
+        _link = null;
+        Reach("");
+        if (isStopping)
+            link.Close();
+        else
+            link.Abort();
+        await LinkEnded;
+        return !link.WasClosed;
+    }
+
+    /// <summary>Stops the peers, and closes the links of the instances that sent their requests here.</summary>
+    public async Task StopServingAsync()
+    {
+        await StopPeersAsync();
+        RemoteInstance[] askers = [.. _remoteInstances.Values];
+        foreach (RemoteInstance asker in askers)
+            asker.Link.Close();
+        await Task.WhenAll(askers.Select(asker => asker.Running));
+    }
+
+    public async Task StopPeersAsync()
+    {
+        if (_primaryPeers is not { } kept)
+            return;
+        await kept.DisposeAsync();
+        _primaryPeers = null;
+        Reach("");
+    }
+
+    /// <summary>Accepts a link from another instance that forwards requests to this instance.</summary>
+    public void Accept(MessageTableSocket socket)
+    {
+        string id = socket.Conversation.ToString();
+        InstanceLink link = new(socket, id, begins: false, _context);
+        RemoteInstance asker = new(link);
+        lock (_remoteInstances)
+        {
+            _remoteInstances[id] = asker;
+            if (_reported is { } facts && _primaryPeers is not null)
+                link.Report(facts);
+        }
+        asker.Running = SingleThreadTaskCombinators.Run(async () =>
+        {
+            await link.RunAsync();
+            _remoteInstances.TryRemove(id, out _);
+            RelaySecretKey();
+        });
+    }
+
+    private async Task RunLinkAsync(InstanceLink link, Task? keyActivated)
+    {
+        Task running = link.RunAsync();
+        if (keyActivated is not null && await SingleThreadTaskCombinators.WhenAny(running, keyActivated) != running)
+            link.Report(DescribeSelf());
+        await running;
+    }
+
+    private SiloFacts DescribeSelf() => new() { Silo = Name, SupportedLevel = _options.Replica.SupportedLevel, SecretKey = SecretKeyId };
+
+    /// <summary>Routes this instance's requests to the given primary instance.</summary>
+    /// <param name="primary">
+    /// The primary's name, or an empty string to make requests wait until there is a primary.
+    /// </param>
+    private void Reach(string primary)
+    {
+        string before = _primary;
+        _primary = primary;
+        foreach ((RemoteSiloStatusCache others, DatabaseTransportGateway gateway) in _others.Zip(_gateways))
+        {
+            if (before != primary)
+                others.Forget(before);
+            others.List(primary.Length > 0 ? [new ClusterMember(primary, "")] : []);
+            gateway.LeadershipChanged();
+        }
+    }
+
+    /// <summary>
+    /// Announces the key of another instance if the primary has none. The other instances have no links to each other,
+    /// and one without a key would store secret values as plaintext.
+    /// </summary>
+    private void RelaySecretKey()
+    {
+        lock (_remoteInstances)
+        {
+            if (SecretKeyId != 0 || _primaryPeers is null || _reported is not { } reported || reported.SecretKey == AnnouncedKeyId)
+                return;
+            Broadcast(reported);
+        }
+    }
+
+    private void Broadcast(SiloFacts facts)
+    {
+        SiloFacts announced = facts.Clone();
+        announced.SecretKey = AnnouncedKeyId;
+        (_reported, _reportedAt) = (announced, Stopwatch.GetTimestamp());
+        foreach (RemoteInstance asker in _remoteInstances.Values)
+            asker.Link.Report(announced);
+    }
+
+    private void PublishPeerFacts(SiloFacts facts)
+    {
+        FactsReceived(Name, facts);
+        lock (_remoteInstances)
+        {
+            if (_reported is { } reported && WithoutLogPositions(reported).Equals(WithoutLogPositions(facts))
+                && Stopwatch.GetElapsedTime(_reportedAt) < NumbersInterval)
+            {
+                return;
+            }
+            Broadcast(facts);
+        }
+    }
+
+    /// <summary>
+    /// Returns a copy of the silo status without the log positions, which is used to detect changes other than log
+    /// progress.
+    /// </summary>
+    private static SiloFacts WithoutLogPositions(SiloFacts facts)
+    {
+        SiloFacts essence = facts.Clone();
+        essence.SecretKey = 0;
+        foreach (GroupFact fact in essence.Groups)
+            fact.AppliedIndex = fact.LastIndex = fact.CommitIndex = fact.SnapshotIndex = fact.StoredCommitIndex = 0;
+        return essence;
+    }
+
+    private void FactsReceived(string instance, SiloFacts facts)
+    {
+        if (_remoteInstances.TryGetValue(instance, out RemoteInstance? asker))
+        {
+            asker.Facts = facts;
+            RelaySecretKey();
+            return;
+        }
+        if (instance != _primary)
+            return;
+        ILookup<int, GroupFact> reported = facts.Groups.ToLookup(fact => fact.Group);
+        for (int group = 0; group < _others.Length; group++)
+        {
+            bool isNamed = !facts.Partial || reported.Contains(group) || facts.Emptied.Contains(group);
+            _others[group].Update(instance, facts, isNamed ? [.. reported[group]] : null);
+            _gateways[group].LeadershipChanged();
+        }
+        if (facts.ClusterId.Length == 16 && new Guid(facts.ClusterId.Span) is var id && !_bootstrapped.TrySetResult(id) && _bootstrapped.Task.Result != id)
+            _fail(new StartupException(ExitCode.GroupNotStarted, $"The instances now belong to a different cluster, {id}."));
+    }
+
+    private Task<ForwardedAnswer> RespondAsync(ForwardedRequest request, CancellationToken abandoned) => _primaryPeers is { } kept
+        ? kept.Groups.AnswerAsync(request, abandoned)
+        : Task.FromResult(ForwardedAnswers.Failed(ErrorCode.NoQuorum, "This instance is not the primary instance. The request was not executed."));
+
+    private SiloGroupOptions GroupOptions(InstanceDatabase database) => new()
+    {
+        Database = new() { ConnectionString = database.ConnectionString, Login = database.Login, AllowFsyncOff = _options.AllowFsyncOff },
+        SiloId = Name,
+        Groups = _options.Groups,
+        Peers = _options.Peers,
+        Replica = _options.Replica,
+        Witness = _options.DurabilityMarker,
+        SecretKey = SecretKeyId,
+        OtherLevels = () => [.. RemoteInstanceFacts.Select(facts => new SiloFeatureLevel(facts.Silo, facts.SupportedLevel))],
+    };
+
+    private sealed class RemoteInstance(InstanceLink link)
+    {
+        public InstanceLink Link { get; } = link;
+
+        public Task Running { get; set; } = Task.CompletedTask;
+
+        /// <summary>The other instance's report about itself, or null if it has sent none yet.</summary>
+        public SiloFacts? Facts { get; set; }
+    }
+}
