@@ -68,7 +68,7 @@ internal sealed partial class PeerDatabaseBootstrapper(
                     _found = ByteString.CopyFrom(clusterId.ToByteArray());
                     // Silos that found each other in the peer databases share those databases. The check would only
                     // wait for lost silos.
-                    if (options.IsCompact || options.Membership is { HasMoved: true })
+                    if (options.IsApplicationInstance || options.Membership is { HasMoved: true })
                         one.Accept();
                     else
                         await one.CheckAsync(clusterId, cancellationToken);

@@ -84,7 +84,7 @@ internal sealed class OrleansGroupRunner(
                 (group, member) => groups[group.Number].FindSilo(new PeerId(member.PeerId))?.ToString()));
             await Task.WhenAll(
                 supervisor.RunAsync(_stopping.Token), supervisor.CheckForwardedAsync(_stopping.Token), supervisor.FollowMembershipAsync(_stopping.Token),
-                balancer.RunAsync(_stopping.Token), catalogue.RunAsync(options.IsCompact && options.OwnsMembership, _stopping.Token),
+                balancer.RunAsync(_stopping.Token), catalogue.RunAsync(options.IsApplicationInstance && options.OwnsMembership, _stopping.Token),
                 bootstrap.FollowAsync(_stopping.Token),
                 options.Membership is { } store
                     ? new MembershipMigrator(store, groups.Gateways[0], storage.DatabaseAt, log).RunAsync(_stopping.Token)

@@ -105,7 +105,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
 
     /// <summary>Closes the connections that only peers need, if this silo is compact and runs no peer.</summary>
     public Task CloseIdleConnectionsAsync() =>
-        Options.IsCompact && !_grains.IsStopping && _groups.All(group => group.Peers.Count == 0) && _databases.Find("") is { } database
+        Options.IsApplicationInstance && !_grains.IsStopping && _groups.All(group => group.Peers.Count == 0) && _databases.Find("") is { } database
             ? database.CloseIdleAsync()
             : Task.CompletedTask;
 

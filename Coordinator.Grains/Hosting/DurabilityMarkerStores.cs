@@ -25,21 +25,18 @@ internal sealed class DurabilityMarkerStores
             ConnectionString = options.ConnectionString,
             Login = options.Login,
             AllowFsyncOff = options.AllowFsyncOff,
-            IsCompact = options.IsCompact,
+            IsCompact = options.IsApplicationInstance,
         };
         if (locations.IsShared)
             _table = new DurabilityMarkerTable(database, isOnSameServer: true, TimeProvider.System, log);
         else
             _copies = new(database, [.. options.Databases.Values], options.DurabilityMarkerFolder, OrleansTables.InstallAsync, TimeProvider.System, log);
-        Options = new WitnessOptions
+        Options = options.DurabilityMarker with
         {
-            TrustStorage = options.TrustStorage,
-            AcceptsReset = options.AcceptsReset,
             IsShared = locations.IsShared,
             PeersMove = true,
             Renews = options.RenewsStorage,
-            Memory = options.StorageWritePositionCache ?? new(),
-            Folder = options.DurabilityMarkerFolder,
+            Memory = options.DurabilityMarker.Memory ?? new(),
             Rows = _copies is not null ? _copies.Of : SharedMarker,
             HasVotesOrAcksAsync = _copies is null ? null : _copies.HasVotesOrAcksAsync,
         };

@@ -34,9 +34,10 @@ public sealed record OrleansGroupOptions
     internal MembershipStoreLocator? Membership { get; init; }
 
     /// <summary>
-    /// Whether the silo uses few connections and polls less while nothing changes, as an application instance must.
+    /// Whether the silo belongs to an instance of <c>AddCoordinator</c>. Such a silo has a single peer, serves other
+    /// instances through streams, uses few connections, and polls less while nothing changes.
     /// </summary>
-    internal bool IsCompact { get; init; }
+    internal bool IsApplicationInstance { get; init; }
 
     /// <summary>Whether the silo is dedicated to Coordinator, whose heartbeats then replace Orleans' votes.</summary>
     internal bool OwnsMembership { get; init; }
@@ -82,26 +83,23 @@ public sealed record OrleansGroupOptions
     /// Silos on the same machine can share the directory. With <see cref="Databases"/>, every database also stores a
     /// copy of the markers.
     /// </remarks>
-    public string? DurabilityMarkerFolder { get; init; }
+    public string? DurabilityMarkerFolder { get => DurabilityMarker.Folder; init => DurabilityMarker = DurabilityMarker with { Folder = value }; }
 
     /// <summary>
     /// Whether a single-peer group in a shared database recovers automatically from possible data loss instead of
     /// waiting for an operator.
     /// </summary>
-    internal bool RenewsStorage { get; init; }
+    internal bool RenewsStorage => IsApplicationInstance;
 
     /// <summary>
     /// Gets a value indicating whether the peer databases are accepted as they are, regardless of any evidence of a
     /// rollback. Set this option on all silos for one startup only, so that you can save a snapshot of the data that
     /// remains in the databases.
     /// </summary>
-    public bool TrustStorage { get; init; }
+    public bool TrustStorage { get => DurabilityMarker.TrustStorage; init => DurabilityMarker = DurabilityMarker with { TrustStorage = value }; }
 
-    /// <inheritdoc cref="WitnessOptions.AcceptsReset"/>
-    internal bool AcceptsReset { get; init; }
-
-    /// <inheritdoc cref="WitnessOptions.Memory"/>
-    internal StorageWritePositionCache? StorageWritePositionCache { get; init; }
+    /// <summary>The options of the rollback detection, including <see cref="TrustStorage"/> and the folder.</summary>
+    internal WitnessOptions DurabilityMarker { get; init; } = new();
 
     /// <summary>
     /// Gets a value indicating whether to accept a PostgreSQL server on which <c>fsync</c> or

@@ -18,7 +18,7 @@ internal sealed class SiloPollScheduler(OrleansGroupOptions options)
     public Task NextDisturbance => _nextDisturbance.Task;
 
     public TimeSpan Interval =>
-        options.IsCompact && Stopwatch.GetElapsedTime(Volatile.Read(ref _lastChangeAt)) > IdleAfter ? IdlePollInterval : options.PollInterval;
+        options.IsApplicationInstance && Stopwatch.GetElapsedTime(Volatile.Read(ref _lastChangeAt)) > IdleAfter ? IdlePollInterval : options.PollInterval;
 
     /// <summary>
     /// Polls immediately if the polling has slowed down, and then at the normal interval. Call this method when a peer
@@ -26,7 +26,7 @@ internal sealed class SiloPollScheduler(OrleansGroupOptions options)
     /// </summary>
     public void ResumeFastPolling()
     {
-        if (options.IsCompact && Stopwatch.GetElapsedTime(Interlocked.Exchange(ref _lastChangeAt, Stopwatch.GetTimestamp())) > IdleAfter)
+        if (options.IsApplicationInstance && Stopwatch.GetElapsedTime(Interlocked.Exchange(ref _lastChangeAt, Stopwatch.GetTimestamp())) > IdleAfter)
             PollNow();
     }
 

@@ -98,7 +98,7 @@ internal sealed class SiloPoller(
 
     /// <summary>A primary instance whose thread pool is starved misses its polls, but still serves streams.</summary>
     private bool MightServeStreams(SiloAddress other, PortProbeResult port) =>
-        options.IsCompact && port == PortProbeResult.Open && other.Equals(groups[0].FindServingSilo());
+        options.IsApplicationInstance && port == PortProbeResult.Open && other.Equals(groups[0].FindServingSilo());
 
     /// <summary>A firewall also closes a port, so the process table or a second silo must confirm the exit.</summary>
     private async Task<bool> HasExitedAsync(SiloAddress other, CancellationToken stopping)
@@ -113,7 +113,7 @@ internal sealed class SiloPoller(
         if (!options.OwnsMembership)
             return false;
         // An instance that cannot use a stream would lose its sessions while a starved primary instance is kept.
-        if (options.IsCompact && port == PortProbeResult.Open)
+        if (options.IsApplicationInstance && port == PortProbeResult.Open)
         {
             return (isLost || probes.ContactOf(other) == MemberProbeResult.Isolated)
                 && MightServeStreams(other, port) && reports.FactsOf(other)?.StreamGreeting != limits.StreamGreeting;

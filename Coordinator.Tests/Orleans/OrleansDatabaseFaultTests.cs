@@ -116,9 +116,9 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
         {
             ConnectionString = ConnectionString,
             Replica = Replica,
+            DurabilityMarker = new() { Memory = _memory },
             DurabilityMarkerFolder = markerFolder,
             TrustStorage = trustStorage,
-            StorageWritePositionCache = _memory,
             // Prevent peers from being rebalanced.
             BalanceDelay = TimeSpan.FromHours(1),
         },

@@ -29,9 +29,12 @@ internal sealed class OrleansGroupOptionsReader(
             Groups = section.Reader.Number(nameof(options.Groups), 1, 1, Limits.GroupsMax),
             Peers = section.Reader.Number(nameof(options.Peers), 3, 1, 7),
             AllowFsyncOff = storage.AllowFsyncOff,
-            TrustStorage = storage.TrustStorage,
-            AcceptsReset = environment.IsDevelopmentOrTest(),
-            DurabilityMarkerFolder = InstanceFolderResolver.MarkersIn(InstanceFolderResolver.Choose(storage, database.ConnectionString, log)),
+            DurabilityMarker = new()
+            {
+                TrustStorage = storage.TrustStorage,
+                AcceptsReset = environment.IsDevelopmentOrTest(),
+                Folder = InstanceFolderResolver.MarkersIn(InstanceFolderResolver.Choose(storage, database.ConnectionString, log)),
+            },
         };
         section.LogProblems(log);
         options = configure?.Invoke(options) ?? options;

@@ -9,14 +9,10 @@ using Coordinator.Peers.Storage;
 using Coordinator.Server.Access;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
-using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Orleans;
-using Orleans.Configuration;
-using Orleans.Hosting;
 using Orleans.Runtime;
-using Orleans.Runtime.MembershipService.SiloMetadata;
 
 namespace Coordinator.Server.Hosts;
 
@@ -126,7 +122,7 @@ internal sealed class OrleansHost : SiloHost
             orleans.FirstPort);
         while (true)
         {
-            OrleansHost host = new(Build(connectionString, options, orleans, address, ports, url, restore, loggers), orleans);
+            OrleansHost host = new(OrleansHostBuilder.Build(connectionString, options, orleans, address, ports, url, restore, loggers), orleans);
             try
             {
                 await host.JoinAsync(cancellationToken);
@@ -156,7 +152,7 @@ internal sealed class OrleansHost : SiloHost
     public static async Task WarmUpAsync(ServerOptions options, OrleansHostOptions orleans)
     {
         SiloPorts none = SiloPorts.None(options.DataFolder);
-        IHost host = Build(
+        IHost host = OrleansHostBuilder.Build(
             "Host=never-connected", options, orleans, IPAddress.Loopback, none, new Uri("http://localhost"), null, NullLoggerFactory.Instance);
         await using var disposed = (IAsyncDisposable)host;
         host.Services.GetRequiredService<global::Orleans.Runtime.Silo>();
@@ -234,94 +230,6 @@ internal sealed class OrleansHost : SiloHost
         { InnerException: { } inner } => Faults(inner).Prepend(e),
         _ => [e],
     };
-
-    private static IHost Build(
-        string connectionString, ServerOptions options, OrleansHostOptions orleans, IPAddress address, SiloPorts ports, Uri? url,
-        ClusterRestore? restore, ILoggerFactory loggers)
-    {
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Services.AddSingleton(
-            _ => new OutageDeduplicatingLoggerFactory(loggers, connectionString) { HasSeveralDatabases = () => orleans.Membership is { HasMoved: true } });
-        builder.Services.AddSingleton<ILoggerFactory>(services => services.GetRequiredService<OutageDeduplicatingLoggerFactory>());
-        // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
-        builder.Services.AddSingleton<IHostLifetime, NoOpHostLifetime>();
-        // These options apply to clients that connect through the Orleans cluster.
-        builder.Services.Configure<HttpInterfaceOptions>(clients => clients.Secrets = options.Interfaces.Secrets.Copy());
-        builder.Services.AddSingleton<OrleansFatalErrorHandler>();
-        builder.Services.AddSingleton<IFatalErrorHandler>(services => services.GetRequiredService<OrleansFatalErrorHandler>());
-        builder.UseOrleans(silo =>
-        {
-            silo.Configure<global::Orleans.Configuration.ClusterOptions>(cluster =>
-            {
-                cluster.ClusterId = orleans.ClusterId;
-                cluster.ServiceId = orleans.ServiceId;
-            });
-            silo.Configure<SiloOptions>(named => named.SiloName = orleans.SiloName);
-            silo.ConfigureEndpoints(address, ports.Silo, orleans.HasGateway ? ports.Gateway : 0, orleans.ListensEverywhere);
-            // Orleans' option to listen on any address covers only IPv4.
-            if (orleans.ListensEverywhere && address.AddressFamily == AddressFamily.InterNetworkV6)
-            {
-                silo.Configure<EndpointOptions>(endpoints =>
-                {
-                    endpoints.SiloListeningEndpoint = new IPEndPoint(IPAddress.IPv6Any, ports.Silo);
-                    endpoints.GatewayListeningEndpoint = orleans.HasGateway ? new IPEndPoint(IPAddress.IPv6Any, ports.Gateway) : null;
-                });
-            }
-            silo.UseAdoNetClustering(configure => configure.Configure<IServiceProvider>((clustering, services) =>
-            {
-                clustering.Invariant = OrleansTables.Invariant;
-                clustering.DataSource = OrleansTables.ProviderSourceOf(services);
-            }));
-            if (orleans.Membership is { } store)
-            {
-                // Reminders would depend on one database. The silos activate the peers without them.
-                silo.UseQuorumMembership(store);
-            }
-            else
-            {
-                silo.UseAdoNetReminderService(configure => configure.Configure<IServiceProvider>((reminders, services) =>
-                {
-                    reminders.Invariant = OrleansTables.Invariant;
-                    reminders.DataSource = OrleansTables.ProviderSourceOf(services);
-                }));
-            }
-            if (orleans.Zone is { } zone)
-                silo.UseSiloMetadata(new Dictionary<string, string> { [PeerSiloLocator.ZoneKey] = zone });
-            if (orleans.Secure is { } secure)
-                silo.Configure(secure);
-            silo.Services.PostConfigure<GrainTypeOptions>(GrainTypeFilter.RemoveForeign);
-            silo.UseCoordinatorMembership();
-            // Limit Orleans' own calls to a failed silo. No application grain runs here.
-            silo.Configure<SiloMessagingOptions>(messaging => messaging.ResponseTimeout = TimeSpan.FromSeconds(5));
-            silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(ports);
-            silo.Services.AddSingleton(new PreviousSiloAddressFile(options.DataFolder));
-            HeartbeatMembershipSetup.AddTo(silo, orleans.HeartbeatTimeout);
-            silo.UseCoordinator(new OrleansGroupOptions
-            {
-                ConnectionString = connectionString,
-                Login = orleans.Login,
-                Tables = orleans.Tables,
-                Membership = orleans.Membership,
-                IsCompact = options.IsCompact,
-                RenewsStorage = orleans.RenewsStorage,
-                OwnsMembership = true,
-                Url = url?.GetLeftPart(UriPartial.Authority),
-                Databases = orleans.Databases,
-                ReplaceLostPeersAfter = orleans.ReplaceLostPeersAfter,
-                Groups = options.Groups,
-                Peers = options.Peers,
-                Replica = options.Replica,
-                TrustStorage = options.DurabilityMarker.TrustStorage,
-                AcceptsReset = options.DurabilityMarker.AcceptsReset,
-                StorageWritePositionCache = options.DurabilityMarker.Memory,
-                DurabilityMarkerFolder = options.DurabilityMarker.Folder,
-                AllowFsyncOff = options.AllowFsyncOff,
-                Restore = restore,
-            });
-            orleans.Configure?.Invoke(silo);
-        });
-        return builder.Build();
-    }
 
     private async Task FollowBootstrapAsync(Action<SiloHost> serve, string connectionString)
     {

@@ -1,4 +1,5 @@
 using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
 using Coordinator.Replica;
 using Coordinator.Silo.Http;
 
@@ -33,8 +34,8 @@ internal sealed record ServerOptions
     /// </summary>
     public bool AllowFsyncOff { get; init; }
 
-    /// <summary>Whether to use few connections and statements, as an application instance must.</summary>
-    public bool IsCompact { get; init; }
+    /// <summary>Whether the host is an instance of <c>AddCoordinator</c>, which runs few statements.</summary>
+    public bool IsApplicationInstance { get; init; }
 
     public int Groups { get; init; } = 1;
 
@@ -44,7 +45,7 @@ internal sealed record ServerOptions
 
     public int StateCheckEntries { get; init; } = 10_000;
 
-    public ReplicaOptions Replica => IsCompact ? Compact : Standard;
+    public ReplicaOptions Replica => IsApplicationInstance ? Compact : Standard;
 
     private ReplicaOptions Compact => Standard with
     {
@@ -64,5 +65,18 @@ internal sealed record ServerOptions
         // Let idle groups quiesce, that is, stop sending heartbeats. This is safe because either all peers are in this
         // process, or the silos detect the loss of a leader's silo without heartbeats.
         QuiesceElections = 2,
+    };
+
+    /// <summary>Returns these options for a silo that is dedicated to Coordinator.</summary>
+    public OrleansGroupOptions ToGroupOptions(string connectionString) => new()
+    {
+        ConnectionString = connectionString,
+        OwnsMembership = true,
+        IsApplicationInstance = IsApplicationInstance,
+        Groups = Groups,
+        Peers = Peers,
+        Replica = Replica,
+        DurabilityMarker = DurabilityMarker,
+        AllowFsyncOff = AllowFsyncOff,
     };
 }

@@ -202,7 +202,6 @@ internal sealed class InstanceSiloRunner(
                 OrleansFootprintTuning.Configure(builder);
                 InstanceStreamServer.AddTo(builder, keys, interfaces, log);
             },
-            RenewsStorage = true,
             HeartbeatTimeout = HeartbeatTimeout,
             DatabaseLost = lost,
             Secure = keys.Use,
@@ -250,7 +249,7 @@ internal sealed class InstanceSiloRunner(
         // Use a single Raft peer. All peers would share one database, so more peers would multiply the writes without
         // tolerating any additional failure.
         Peers = 1,
-        IsCompact = true,
+        IsApplicationInstance = true,
         AllowFsyncOff = options.AllowFsyncOff,
         // Pass the encryption keys to the silo, so that the silo announces its key ID to the other instances. An
         // instance that has no key then rejects writes of secret values instead of storing the values as plaintext.

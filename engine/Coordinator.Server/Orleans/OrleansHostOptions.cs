@@ -35,11 +35,6 @@ internal record OrleansHostOptions
     /// <summary>A callback that applies further configuration to the silo, or null if there is none.</summary>
     public Action<ISiloBuilder>? Configure { get; init; }
 
-    /// <summary>
-    /// Whether a Raft group with a single peer recovers automatically when its database may have lost data.
-    /// </summary>
-    public bool RenewsStorage { get; init; }
-
     /// <summary>The time without a heartbeat after which other silos can mark this silo as dead.</summary>
     public TimeSpan HeartbeatTimeout { get; init; } = FailoverTimeouts.Server;
 

@@ -23,7 +23,7 @@ internal sealed class PartitionTolerantSiloLifecycle(SiloProbeResults probes, Or
     public override IDisposable Subscribe(string observerName, int stage, ILifecycleObserver observer) => base.Subscribe(
         observerName, stage,
         stage == ServiceLifecycleStage.ValidateInitialConnectivity ? new ReplacedStart(observer, CheckConnectivityAsync)
-        : observerName == LoadPublisher && options.IsCompact ? new ReplacedStart(observer, StartWithoutWaitingAsync)
+        : observerName == LoadPublisher && options.IsApplicationInstance ? new ReplacedStart(observer, StartWithoutWaitingAsync)
         : observer);
 
     // The publisher logs its own failures.
@@ -36,7 +36,7 @@ internal sealed class PartitionTolerantSiloLifecycle(SiloProbeResults probes, Or
     /// <summary>Keeps a server with the wrong TLS settings from joining. Instances have no such settings.</summary>
     private async Task CheckConnectivityAsync(ILifecycleObserver check, CancellationToken cancellationToken)
     {
-        if (options.IsCompact || probes.IsAnyUnreachable)
+        if (options.IsApplicationInstance || probes.IsAnyUnreachable)
             return;
         await using ITimer warning = TimeProvider.System.CreateTimer(_ => OrleansLog.JoinGetsNoResponse(_log), null, WarningDelay, Timeout.InfiniteTimeSpan);
         await check.OnStart(cancellationToken);

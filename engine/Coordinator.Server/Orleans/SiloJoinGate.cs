@@ -62,7 +62,7 @@ internal sealed class SiloJoinGate(
                 continue;
             if (problem is not null)
                 throw problem;
-            if (!reachesAny && !options.IsCompact && !_hasWarned)
+            if (!reachesAny && !options.IsApplicationInstance && !_hasWarned)
             {
                 _hasWarned = true;
                 OrleansLog.JoinWaits(loggers.CreateLogger("Coordinator"), silo.Endpoint.ToString());

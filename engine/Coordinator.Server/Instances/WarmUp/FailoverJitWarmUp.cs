@@ -36,7 +36,8 @@ internal static class FailoverJitWarmUp
     /// <returns>The methods that were compiled without being run.</returns>
     internal static IReadOnlySet<MethodBase> Run()
     {
-        ReplicaJitWarmUp.Run(new ServerOptions { DataFolder = "", DurabilityMarker = new(), Interfaces = new(), Peers = 1, IsCompact = true }.Replica);
+        ReplicaJitWarmUp.Run(
+            new ServerOptions { DataFolder = "", DurabilityMarker = new(), Interfaces = new(), Peers = 1, IsApplicationInstance = true }.Replica);
         JitPrecompiler compiler = new(IsFollowed);
         compiler.Compile(typeof(SiloPoller), nameof(SiloPoller.CheckExitAsync));
         compiler.Compile(typeof(PeerPlacementDirector), nameof(PeerPlacementDirector.OnAddActivation));
