@@ -1,5 +1,4 @@
 using Coordinator.Client;
-using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
 using Coordinator.Peers.Storage;
@@ -233,18 +232,18 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     [Fact]
     public async Task An_instance_does_not_wait_for_the_heartbeat_of_its_own_closed_connection()
     {
-        InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
-        await using (ConnectionSource tables = database.OpenTables())
-            await OrleansTables.InstallAsync(tables, CancellationToken.None);
-        await ExecuteAsync("INSERT INTO coordinator_orleans.instance_keeper (one) VALUES (true)");
-        PrimaryHeartbeatMonitor own = new(WaitTimeout, () => false), other = new(WaitTimeout, () => false);
-        Task<MessageTableTransport> OpenAsync(PrimaryHeartbeatMonitor monitor) => MessageTableTransport.OpenAsync(database, _ => { }, monitor, default);
-        await using (MessageTableTransport closed = await OpenAsync(own))
-            Assert.True(await closed.TakeAsync(closed.PrimaryInstanceRow!, SiloNameTimeoutCodec.Append("web-1", WaitTimeout), CancellationToken.None));
+        IHost instance = await StartAsync(logs: null, InstanceConnections.ThroughDatabase);
+        await PutAsync(instance, "before");
+        Guid closed = Guid.NewGuid();
 
-        await using MessageTableTransport reconnected = await OpenAsync(own), challenger = await OpenAsync(other);
+        // A claim that commits after its connection has timed out leaves such a row. Its heartbeat timeout is an hour.
+        await ExecuteAsync($"UPDATE coordinator_orleans.instance_keeper SET address = '{closed}', backend = -1, name = split_part(name, '#', 1) || '#3600000'");
 
-        Assert.Equal((true, false), (reconnected.PrimaryInstanceRow!.HasFailed, challenger.PrimaryInstanceRow!.HasFailed));
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (await IsTrueAsync($"SELECT address = '{closed}' FROM coordinator_orleans.instance_keeper"))
+            await Task.Delay(20, timeout.Token);
+        await Of(instance).Configuration.PutAsync("app/Value", "after");
+        Assert.Equal("after", (await Of(instance).Configuration.GetAsync("app/Value"))!.GetString());
     }
 
     private Task<IHost> StartAsync(NotedLogs? logs, InstanceConnections connections, string? connectionString = null)

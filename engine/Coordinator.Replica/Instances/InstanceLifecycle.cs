@@ -221,8 +221,8 @@ internal sealed class InstanceLifecycle(bool isResettable)
     private InstanceStep ChooseRole(TimeSpan now, InstanceObservation seen)
     {
         bool isOwn = seen.Primary == seen.Own;
-        // After a reconnect, the row still has this instance's previous address, and no other instance must judge it.
-        bool isFree = seen.Primary is null || seen.HasPrimaryFailed || seen.Primary == Claimed;
+        // After a reconnect, the row can have an earlier address of this host, even from a claim that timed out.
+        bool isFree = seen.Primary is null || seen.HasPrimaryFailed || seen.HasOwnName;
         if (!isOwn && !isFree && seen.IsPrimaryConnected)
         {
             _followed = seen.Primary;

@@ -28,7 +28,8 @@ internal enum InstanceStep
 /// <param name="Primary">The address in the primary's row, or null if no instance has that role.</param>
 /// <param name="IsPrimaryConnected">Whether the primary's database connection is open.</param>
 /// <param name="HasPrimaryFailed">The verdict of the failover policy.</param>
+/// <param name="HasOwnName">Whether this host wrote the row, on its current or an earlier connection.</param>
 /// <param name="HasLinkEnded">Whether the open link has ended, or the process at its other end has exited.</param>
 /// <param name="PeerFailure">The reason why the local peers cannot continue, or null.</param>
 internal readonly record struct InstanceObservation(
-    Guid Own, Guid? Primary, bool IsPrimaryConnected, bool HasPrimaryFailed, bool HasLinkEnded = false, string? PeerFailure = null);
+    Guid Own, Guid? Primary, bool IsPrimaryConnected, bool HasPrimaryFailed, bool HasOwnName, bool HasLinkEnded = false, string? PeerFailure = null);

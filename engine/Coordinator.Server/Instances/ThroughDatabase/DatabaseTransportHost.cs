@@ -151,7 +151,8 @@ internal sealed class DatabaseTransportHost : SiloHost
             if (_lifecycle.Status.State is not (InstanceState.Following or InstanceState.Primary))
                 readAfterChoice = read;
             InstanceObservation seen = new(
-                table.Address, row.Address, row.Lives, row.HasFailed, HasLinkEnded: followed is not null && (_router.LinkEnded.IsCompleted || row.HasExited()),
+                table.Address, row.Address, row.Lives, row.HasFailed, HasOwnName: row.Name == _router.Name,
+                HasLinkEnded: followed is not null && (_router.LinkEnded.IsCompleted || row.HasExited()),
                 PeerFailure: _router.Peers?.Ended is { IsCompleted: true } ended ? await ended : null);
             switch (_lifecycle.Apply((machine, now) => machine.Next(now, seen)))
             {

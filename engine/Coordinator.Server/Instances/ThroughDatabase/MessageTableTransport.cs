@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Threading.Channels;
-using Coordinator.Grains;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
 using Npgsql;
@@ -142,7 +141,6 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     public Task<bool> TakeAsync(PrimaryInstanceRow seen, string name, CancellationToken cancellationToken) => WriteAsync(
         async () =>
         {
-            _heartbeats?.OnTakeover(SiloNameTimeoutCodec.Split(name).Name);
             bool isTaken = await PrimaryInstanceRow.TakeAsync(
                 _shared.Connection, seen, Address, name, _listens ? _shared.Connection.ProcessID : 0, Timeline, cancellationToken);
             _isPrimaryNotified = true;

@@ -18,7 +18,6 @@ internal sealed class PrimaryHeartbeatMonitor(TimeSpan timeout, Func<bool> isSus
 
     private readonly FailoverPolicy<Guid> _policy = new(FailoverTimeouts.IntervalOf(timeout));
     private volatile PrimaryInstanceRow? _unresponsive;
-    private volatile string? _ownName;
     private long _signsOfLife;
     private bool _isLate;
 
@@ -42,9 +41,6 @@ internal sealed class PrimaryHeartbeatMonitor(TimeSpan timeout, Func<bool> isSus
 
     public void OnLinkTimedOut(PrimaryInstanceRow primary) => _unresponsive = primary;
 
-    /// <summary>Records the name under which this instance tries to become the primary.</summary>
-    public void OnTakeover(string name) => _ownName = name;
-
     /// <summary>Writes the heartbeat if this instance is the primary, and judges the primary otherwise.</summary>
     /// <inheritdoc cref="PrimaryInstanceRow.ReadAsync" path="/returns"/>
     public async Task<PrimaryInstanceRow?> ExchangeAsync(MessageTableConnection shared, Guid own, long timeline, CancellationToken cancellationToken)
@@ -60,9 +56,7 @@ internal sealed class PrimaryHeartbeatMonitor(TimeSpan timeout, Func<bool> isSus
         FailoverDecision<Guid> decision = _policy.OnRead(
             startedAt, Now, primary?.Address is { } address && address != own ? [EvidenceOf(primary, address, timeline)] : [], primary?.Address == own);
         (NextExchange, _isLate) = (decision.NextRead, decision.IsAnyLate);
-        // A takeover that waited for a lost standby commits after its connection has timed out.
-        bool isOwnClosedConnection = primary?.Address is { } taken && taken != own && primary.Name == _ownName;
-        return primary is null ? null : primary with { HasFailed = decision.Verdicts.Count > 0 || isOwnClosedConnection };
+        return primary is null ? null : primary with { HasFailed = decision.Verdicts.Count > 0 };
     }
 
     private MemberLivenessEvidence<Guid> EvidenceOf(PrimaryInstanceRow primary, Guid address, long timeline)
