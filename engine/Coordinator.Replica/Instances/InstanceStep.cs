@@ -32,4 +32,4 @@ internal enum InstanceStep
 /// <param name="HasLinkEnded">Whether the open link has ended, or the process at its other end has exited.</param>
 /// <param name="PeerFailure">The reason why the local peers cannot continue, or null.</param>
 internal readonly record struct InstanceObservation(
-    Guid Own, Guid? Primary, bool IsPrimaryConnected, bool HasPrimaryFailed, bool HasOwnName, bool HasLinkEnded = false, string? PeerFailure = null);
+    Guid Own, Guid? Primary, bool IsPrimaryConnected, bool HasPrimaryFailed, bool HasOwnName = false, bool HasLinkEnded = false, string? PeerFailure = null);

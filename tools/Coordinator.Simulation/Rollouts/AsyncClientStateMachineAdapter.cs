@@ -5,7 +5,6 @@ using Coordinator.Raft;
 using Coordinator.Simulation.Clients;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
-using Coordinator.Simulation.Network;
 using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Simulation.Rollouts;
@@ -17,31 +16,20 @@ namespace Coordinator.Simulation.Rollouts;
 internal sealed class AsyncClientStateMachineAdapter
 {
     private readonly SimulatedWorld _world;
-    private readonly int _number;
-    private readonly Prng _random;
+    private readonly IClientTransport _transport;
     private readonly ClientStateMachine _machine;
-    private SimulatedStream? _stream;
-    private SimulatedSiloConnection? _connection;
     private long _tick;
 
+    /// <summary>Creates a client that has its own process and random timeouts, and connects to the silos.</summary>
     public AsyncClientStateMachineAdapter(SimulatedWorld world, int number, Prng random)
+        : this(world, new VirtualTimeAsyncRunner(world), new NetworkClientTransport(world, number, random), DrawOptions(world, number, random))
     {
-        (_world, _number, _random) = (world, number, random);
-        Process = new VirtualTimeAsyncRunner(world);
-        string[] endpoints = [.. Enumerable.Range(1, world.Scenario.MaxPeers).Select(id => SiloAddress.Of(new PeerId(id)))];
-        // Shuffle only the addresses of the peers that already exist, so that they stay at the front of the list.
-        random.Shuffle(new ArraySegment<string>(endpoints, 0, world.Peers.Count));
-        _machine = new ClientStateMachine(
-            new ClientStateMachineOptions
-            {
-                Endpoints = endpoints,
-                SessionTtl = TimeSpan.FromMilliseconds(random.Between(2_000, 8_000)),
-                RequestTimeout = TimeSpan.FromMilliseconds(random.Between(1_000, 8_000)),
-                ClientName = $"c{number}",
-                Seed = random.Below(int.MaxValue),
-                NextNonce = () => random.Bytes(16),
-            },
-            Now);
+    }
+
+    public AsyncClientStateMachineAdapter(SimulatedWorld world, VirtualTimeAsyncRunner process, IClientTransport transport, ClientStateMachineOptions options)
+    {
+        (_world, Process, _transport) = (world, process, transport);
+        _machine = new ClientStateMachine(options, Now);
     }
 
     public VirtualTimeAsyncRunner Process { get; }
@@ -49,12 +37,12 @@ internal sealed class AsyncClientStateMachineAdapter
     /// <summary>Called immediately after a loss, with a predicate that selects the lost grants.</summary>
     public Action<Func<HeldGrant, bool>>? Lost { get; init; }
 
-    private DualClockTimestamp Now => new(TimeSpan.FromMicroseconds(_world.Events.NowUs), TimeSpan.FromMicroseconds(_world.Events.NowUs));
+    public DualClockTimestamp Now => new(TimeSpan.FromMicroseconds(_world.Events.NowUs), TimeSpan.FromMicroseconds(_world.Events.NowUs));
 
     public void Kill()
     {
         Process.Kill();
-        _stream?.Break();
+        _transport.Disconnect();
     }
 
     public async Task<ConfigSnapshot> SnapshotAsync(string prefix, bool isSerializable = false)
@@ -100,6 +88,22 @@ internal sealed class AsyncClientStateMachineAdapter
         };
     }
 
+    private static ClientStateMachineOptions DrawOptions(SimulatedWorld world, int number, Prng random)
+    {
+        string[] endpoints = [.. Enumerable.Range(1, world.Scenario.MaxPeers).Select(id => SiloAddress.Of(new PeerId(id)))];
+        // Shuffle only the addresses of the peers that already exist, so that they stay at the front of the list.
+        random.Shuffle(new ArraySegment<string>(endpoints, 0, world.Peers.Count));
+        return new ClientStateMachineOptions
+        {
+            Endpoints = endpoints,
+            SessionTtl = TimeSpan.FromMilliseconds(random.Between(2_000, 8_000)),
+            RequestTimeout = TimeSpan.FromMilliseconds(random.Between(1_000, 8_000)),
+            ClientName = $"c{number}",
+            Seed = random.Below(int.MaxValue),
+            NextNonce = () => random.Bytes(16),
+        };
+    }
+
     private void Run(Action input)
     {
         if (Process.IsKilled)
@@ -111,7 +115,7 @@ internal sealed class AsyncClientStateMachineAdapter
         long tick = ++_tick;
         if (next == TimeSpan.MaxValue)
             return;
-        _world.Events.After(Math.Max(1, (long)Math.Ceiling((next - Now.Monotonic).TotalMicroseconds)), () =>
+        Process.Schedule(Math.Max(1, (long)Math.Ceiling((next - Now.Monotonic).TotalMicroseconds)), () =>
         {
             if (tick == _tick)
                 Run(() => _machine.Tick(Now));
@@ -123,14 +127,13 @@ internal sealed class AsyncClientStateMachineAdapter
         switch (effect)
         {
             case ClientEffect.Connect connect:
-                Connect(connect.Link, SiloAddress.PeerAt(connect.Endpoint));
+                Connect(connect.Link, connect.Endpoint);
                 break;
             case ClientEffect.Disconnect:
-                _stream?.Break();
-                _stream = null;
+                _transport.Disconnect();
                 break;
-            case ClientEffect.Send send when _connection is { } connection:
-                _stream?.ToSilo(() => connection.Receive(send.Frame));
+            case ClientEffect.Send send:
+                _transport.Send(send.Frame);
                 break;
             case ClientEffect.SessionLost lost:
                 Lost?.Invoke(holding => holding.Session == lost.Session);
@@ -147,20 +150,11 @@ internal sealed class AsyncClientStateMachineAdapter
         }
     }
 
-    private void Connect(int link, PeerId to)
-    {
-        _connection = null;
-        _stream = SimulatedSiloConnector.Connect(
-            _world, _random, _number, to,
-            connected: (stream, connection) =>
-            {
-                if (_stream == stream)
-                    _connection = connection;
-                Run(() => _machine.Connected(link, Now));
-            },
-            received: frame => Run(() => _machine.Received(link, frame, Now)),
-            closed: () => Run(() => _machine.Disconnected(link, "reset", Now)));
-    }
+    private void Connect(int link, string endpoint) => _transport.Connect(
+        endpoint,
+        connected: () => Run(() => _machine.Connected(link, Now)),
+        received: frame => Run(() => _machine.Received(link, frame, Now)),
+        closed: () => Run(() => _machine.Disconnected(link, "reset", Now)));
 
     /// <summary>
     /// Queues the results of one operation of the client state machine, in order. For a watch, these are its events

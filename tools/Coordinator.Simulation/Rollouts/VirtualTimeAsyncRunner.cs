@@ -8,6 +8,8 @@ namespace Coordinator.Simulation.Rollouts;
 /// </summary>
 internal sealed class VirtualTimeAsyncRunner(SimulatedWorld world) : TimeProvider
 {
+    private long _pausedUntilUs;
+
     public bool IsKilled { get; private set; }
 
     public override long TimestampFrequency => 1_000_000;
@@ -29,6 +31,9 @@ internal sealed class VirtualTimeAsyncRunner(SimulatedWorld world) : TimeProvide
 
     public void Kill() => IsKilled = true;
 
+    /// <summary>Pauses the process. Actions that become due meanwhile run afterward, in their order.</summary>
+    public void Pause(long durationUs) => _pausedUntilUs = Math.Max(_pausedUntilUs, world.Events.NowUs + durationUs);
+
     /// <summary>Starts async work. An exception from it ends the simulation run.</summary>
     public void Start(Func<Task> work) => After(0, () => _ = RunAsync(work));
 
@@ -40,10 +45,15 @@ internal sealed class VirtualTimeAsyncRunner(SimulatedWorld world) : TimeProvide
     }
 
     /// <summary>Schedules an action. Every awaited task must be completed through this method.</summary>
-    public void After(long delayUs, Action action) => world.Events.After(delayUs, () =>
+    public void After(long delayUs, Action action) => Schedule(delayUs, () => RunWithoutContext(action));
+
+    /// <summary>Schedules an action that completes no task.</summary>
+    public void Schedule(long delayUs, Action action) => world.Events.After(delayUs, () =>
     {
-        if (!IsKilled)
-            RunWithoutContext(action);
+        if (world.Events.NowUs < _pausedUntilUs)
+            Schedule(_pausedUntilUs - world.Events.NowUs, action);
+        else if (!IsKilled)
+            action();
     });
 
     /// <summary>

@@ -2,6 +2,7 @@ using Coordinator.Simulation.Bugs;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Failover;
+using Coordinator.Simulation.Instances;
 using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Registers;
 using Coordinator.Simulation.Rollouts;
@@ -43,7 +44,8 @@ internal static class PlantedBugDetectionChecker
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
-        ulong first = bug.Seed >= PaxosRegisterSimulation.FirstSeed ? PaxosRegisterSimulation.FirstSeed
+        ulong first = bug.Seed >= InstanceSimulation.FirstSeed ? InstanceSimulation.FirstSeed
+            : bug.Seed >= PaxosRegisterSimulation.FirstSeed ? PaxosRegisterSimulation.FirstSeed
             : bug.Seed >= FailoverSimulation.FirstSeed ? FailoverSimulation.FirstSeed
             : bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
             : bug.Seed >= RolloutWorkload.FirstSeed ? RolloutWorkload.FirstSeed

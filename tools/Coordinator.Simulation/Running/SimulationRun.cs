@@ -4,6 +4,7 @@ using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Failover;
 using Coordinator.Simulation.Faults;
+using Coordinator.Simulation.Instances;
 using Coordinator.Simulation.Registers;
 
 namespace Coordinator.Simulation.Running;
@@ -34,7 +35,7 @@ internal static class SimulationRun
         var trace = new Trace(events, traceOutput, hashesTrace);
         try
         {
-            if (seed >= FailoverSimulation.FirstSeed)
+            if (seed is >= FailoverSimulation.FirstSeed and < InstanceSimulation.FirstSeed)
             {
                 if (seed >= PaxosRegisterSimulation.FirstSeed)
                     new PaxosRegisterSimulation(seed, events).Run();
@@ -42,7 +43,9 @@ internal static class SimulationRun
                     new FailoverSimulation(seed, events, trace).Run();
                 return new RunResult(new CoverageCounter(), events.NowUs, Peers: 0, events.Executed, trace.Hash, trace.Lines);
             }
-            SimulatedWorld world = Run(seed, bug, reduction ?? RetainedFaultsAndClients.None, events, trace);
+            SimulatedWorld world = seed >= InstanceSimulation.FirstSeed
+                ? new InstanceSimulation(seed, bug, events, trace).Run()
+                : Run(seed, bug, reduction ?? RetainedFaultsAndClients.None, events, trace);
             return new RunResult(world.Coverage, events.NowUs, world.Scenario.Peers, events.Executed, trace.Hash, trace.Lines);
         }
         catch (InvariantViolationException violation)

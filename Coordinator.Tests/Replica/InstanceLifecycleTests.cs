@@ -1,0 +1,146 @@
+using Coordinator.Replica.Instances;
+
+namespace Coordinator.Tests.Replica;
+
+/// <summary>Tests the restart delays and the reported status. The simulator tests the choice of a role.</summary>
+public sealed class InstanceLifecycleTests
+{
+    private static readonly InstanceFailure Unavailable = new("unavailable", InstanceFailureKind.DatabaseUnavailable);
+    private static readonly InstanceFailure WrongPassword = new("wrong password", InstanceFailureKind.DatabaseRejected);
+    private static readonly InstanceFailure ConnectionLimit = new("connection limit", InstanceFailureKind.ConnectionRejected);
+    private static readonly InstanceFailure ClusterRejected = new("cluster rejected", InstanceFailureKind.ClusterRejected);
+    private static readonly InstanceFailure DeclaredDead = new("declared dead", InstanceFailureKind.DeclaredDead);
+    private static readonly InstanceFailure Other = new("other", InstanceFailureKind.Other);
+
+    private InstanceLifecycle _machine = new(isResettable: false);
+    private TimeSpan _now;
+
+    private InstanceStatus Status => _machine.Status;
+
+    [Fact]
+    public void The_restart_delay_doubles_up_to_ten_seconds_and_starts_over_after_a_long_run()
+    {
+        Assert.Equal([1, 2, 4, 8, 10, 10], Enumerable.Range(0, 6).Select(_ => RunAttempt(Other)).ToArray());
+        Assert.Equal(0.5, RunAttempt(Other, seconds: 61));
+        Assert.Equal(1, RunAttempt(Other));
+    }
+
+    [Fact]
+    public void The_restart_delay_depends_on_the_cause()
+    {
+        Assert.Equal(60, RunAttempt(ClusterRejected));
+        Assert.Equal(1, RunAttempt(Unavailable));
+        Assert.Equal(1, RunAttempt(Unavailable));
+        Assert.Equal(0, RunAttempt(failure: null));
+    }
+
+    [Fact]
+    public void Only_an_instance_that_is_declared_dead_repeatedly_backs_off()
+    {
+        Assert.Equal(0, RunAttempt(DeclaredDead));
+        Assert.Equal(1, RunAttempt(DeclaredDead));
+        Assert.Equal(2, RunAttempt(DeclaredDead));
+        Assert.Equal(0, RunAttempt(DeclaredDead, seconds: 11));
+    }
+
+    [Fact]
+    public void Requests_wait_for_the_first_start_and_for_two_seconds_after_it()
+    {
+        StartHost();
+        Assert.Equal((At(15), false), (Status.StartEndsAt, Status.HasSettled));
+
+        _machine.OnReady(At(14));
+        Assert.Equal((At(16), true), (Status.StartEndsAt, Status.HasSettled));
+
+        _machine.OnReady(At(15));
+        _machine.OnHostStopping(At(20));
+        _machine.OnStarting(At(20));
+        Assert.Equal(At(16), Status.StartEndsAt);
+    }
+
+    [Fact]
+    public void A_failure_ends_the_wait_of_requests_but_only_a_rejection_ends_the_wait_of_the_application()
+    {
+        RunAttempt(Unavailable);
+        _machine.OnStarting(_now);
+        Assert.Equal((TimeSpan.MinValue, false), (Status.StartEndsAt, Status.HasSettled));
+
+        _machine.OnAttemptEnded(_now, WrongPassword);
+        Assert.True(Status.HasSettled);
+    }
+
+    [Fact]
+    public void A_resettable_instance_treats_a_rejected_cluster_as_temporary_and_lets_requests_wait_for_each_host()
+    {
+        _machine = new InstanceLifecycle(isResettable: true);
+        Assert.Equal(1, RunAttempt(ClusterRejected));
+        Assert.False(Status.IsProblemPermanent);
+
+        StartHost();
+        _machine.OnHostStopping(At(100));
+        Assert.Equal(At(115), Status.StartEndsAt);
+    }
+
+    [Fact]
+    public void An_outage_is_logged_once_while_its_cause_stays_current()
+    {
+        StartHost();
+        _machine.OnDiagnosed(Unavailable);
+        _machine.OnDiagnosed(Unavailable with { Message = "starting up" });
+        Assert.Equal(("starting up", "unavailable"), (Status.Problem, Status.LoggedProblem));
+
+        _machine.OnDiagnosed(null);
+        Assert.StartsWith("The database is available again", Status.Problem, StringComparison.Ordinal);
+        Assert.Equal("unavailable", Status.LoggedProblem);
+
+        _machine.OnDiagnosed(WrongPassword);
+        Assert.Equal("wrong password", Status.LoggedProblem);
+
+        _machine.OnReady(_now);
+        Assert.Null(Status.Problem);
+        Assert.Null(Status.LoggedProblem);
+    }
+
+    [Fact]
+    public void Only_a_cause_that_needs_an_operator_is_permanent()
+    {
+        StartHost();
+        InstanceFailure[] causes = [WrongPassword, Unavailable, ClusterRejected, ConnectionLimit, DeclaredDead, Other];
+        Assert.Equal([WrongPassword, ClusterRejected], causes.Where(IsPermanent).ToArray());
+
+        _machine.OnFailure(WrongPassword);
+        _machine.OnReady(_now);
+        Assert.False(Status.IsProblemPermanent);
+    }
+
+    [Fact]
+    public void A_stopped_instance_takes_no_role()
+    {
+        _machine.OnStopped();
+        StartHost();
+        InstanceStep step = _machine.Next(_now, new InstanceObservation(Guid.Empty, Primary: null, IsPrimaryConnected: false, HasPrimaryFailed: false));
+        Assert.Equal((InstanceState.Stopped, InstanceStep.Wait), (Status.State, step));
+    }
+
+    private static TimeSpan At(int seconds) => TimeSpan.FromSeconds(seconds);
+
+    private bool IsPermanent(InstanceFailure cause)
+    {
+        _machine.OnFailure(cause);
+        return Status.IsProblemPermanent;
+    }
+
+    private void StartHost()
+    {
+        _machine.OnStarting(_now);
+        _machine.OnHostStarted(_now);
+    }
+
+    /// <summary>Runs an attempt that ends after the given time, and returns the restart delay in seconds.</summary>
+    private double RunAttempt(InstanceFailure? failure, int seconds = 1)
+    {
+        _machine.OnStarting(_now);
+        _now += At(seconds);
+        return _machine.OnAttemptEnded(_now, failure).TotalSeconds;
+    }
+}
