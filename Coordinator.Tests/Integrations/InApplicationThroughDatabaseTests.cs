@@ -2,6 +2,7 @@ using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
 using Coordinator.Peers.Storage;
+using Coordinator.Replica.Instances;
 using Coordinator.Server.Instances;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
@@ -246,6 +247,20 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         Assert.Equal("after", (await Of(instance).Configuration.GetAsync("app/Value"))!.GetString());
     }
 
+    [Fact]
+    public async Task A_failing_log_provider_does_not_end_the_lifecycle()
+    {
+        HostApplicationBuilder builder = Builder();
+        builder.Logging.AddProvider(new FailingLogProvider(InstanceJoinedThroughDatabase));
+        builder.Services.Configure<InstanceOptions>(options => options.Connections = InstanceConnections.ThroughDatabase);
+        IHost instance = await StartAsync(builder);
+
+        await instance.Services.GetRequiredService<InstanceLifecycleDriver>().Settled.WaitAsync(WaitTimeout);
+        await Of(instance).Configuration.PutAsync("app/Value", "written");
+
+        Assert.Equal(InstanceState.Primary, instance.Services.GetRequiredService<InstanceLifecycleDriver>().Status.State);
+    }
+
     private Task<IHost> StartAsync(NotedLogs? logs, InstanceConnections connections, string? connectionString = null)
     {
         HostApplicationBuilder builder = Builder(connectionString);
@@ -255,5 +270,24 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         // With a long TTL, only a real failure can lose a lock, not a slow machine.
         builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
         return StartAsync(builder);
+    }
+
+    private sealed class FailingLogProvider(int failingEvent) : ILoggerProvider, ILogger
+    {
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            if (eventId.Id == failingEvent)
+                throw new FormatException("The timestamp format is invalid.");
+        }
+
+        public void Dispose()
+        {
+        }
     }
 }

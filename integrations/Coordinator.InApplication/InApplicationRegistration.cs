@@ -26,7 +26,8 @@ internal static class InApplicationRegistration
         // The application's TimeProvider is not used, because tests replace it with a clock that does not advance.
         services.AddSingleton(provider => new InstanceLifecycleDriver(
             settings.IsResettable, TimeProvider.System, LogOf(provider), provider.GetRequiredService<OutageSignal>().Set));
-        services.AddSingleton(provider => new InstanceAvailabilityTracker(provider.GetRequiredService<InstanceLifecycleDriver>(), LogOf(provider))
+        services.AddSingleton(provider => new InstanceAvailabilityTracker(
+            provider.GetRequiredService<InstanceLifecycleDriver>(), new ExceptionSafeLogger(LogOf(provider)))
         {
             ProblemBeforeStart = settings.IsInApplicationSilo
                 ? "The Orleans silo that hosts Coordinator has not started yet. Move this work to a startup task that is registered after UseOrleans."

@@ -240,8 +240,10 @@ internal sealed class InApplicationSiloHost(
         Task following = availability.FollowAsync(running, Database);
         try
         {
-            await await Task.WhenAny(running.Host.Failed, running.Bootstrapped);
-            await running.Host.Failed.WaitAsync(ending.Token);
+            // A host that is no longer followed has no lifecycle, so it must be replaced too.
+            await await Task.WhenAny(running.Host.Failed, running.Bootstrapped, following);
+            await await Task.WhenAny(running.Host.Failed, following);
+            ending.Token.ThrowIfCancellationRequested();
         }
         catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead)
         {

@@ -59,7 +59,7 @@ internal sealed class InstanceLifecycle(bool isResettable)
 
     public InstanceStatus Status { get; private set; } = new();
 
-    /// <summary>The address with which the current host last claimed the primary role, unless it has resigned.</summary>
+    /// <summary>The address with which the host last claimed the primary role, unless it has resigned.</summary>
     public Guid? Claimed { get; private set; }
 
     /// <summary>Whether the current host has been ready.</summary>
@@ -81,13 +81,13 @@ internal sealed class InstanceLifecycle(bool isResettable)
     /// <summary>Records that a host runs. The method has no effect if that host was already reported.</summary>
     public void OnHostStarted(TimeSpan now)
     {
-        if (HasHost)
+        if (HasHost || State == InstanceState.Stopped)
             return;
         (HasJoined, _checkedAt, _claimsFrom, _shortPeerRuns, Claimed) = (false, now, now, 0, null);
         Enter(InstanceState.Searching);
     }
 
-    /// <summary>Records that the host no longer serves requests. After a reset, requests wait for the next host.</summary>
+    /// <summary>Records that the host stops. In a resettable instance, requests wait for the next host.</summary>
     public void OnHostStopping(TimeSpan now)
     {
         Enter(InstanceState.Restarting);
@@ -164,7 +164,7 @@ internal sealed class InstanceLifecycle(bool isResettable)
         _awaitsDatabase = failure.Kind == InstanceFailureKind.DatabaseUnavailable && !HasHost;
     }
 
-    /// <summary>Records the role of an instance with direct connections, where Orleans places the peer's grain.</summary>
+    /// <summary>Records the role in a cluster with direct connections, where Orleans places the peer.</summary>
     public void OnPlaced(bool isPrimary, bool isReady)
     {
         if (HasHost)
@@ -199,7 +199,7 @@ internal sealed class InstanceLifecycle(bool isResettable)
             Enter(InstanceState.Primary);
     }
 
-    /// <summary>Records that the peers cannot run here. The caller performs <see cref="InstanceStep.Resign"/>.</summary>
+    /// <summary>Records that the peers cannot run here. The caller must then resign.</summary>
     public void OnPeersRejected(TimeSpan now, InstanceFailure failure)
     {
         OnFailure(failure);

@@ -15,7 +15,7 @@ namespace Coordinator.Server.Instances;
 /// Routes the requests of an instance that communicates through the database, either to its own peers or over a link to
 /// the primary instance. It also exchanges the instances' status over those links.
 /// </summary>
-/// <remarks>Invariant: the gateways stay the same when the primary changes, so clients keep their connections.</remarks>
+/// <remarks>Invariant: the gateways outlast a change of the primary, so clients stay connected.</remarks>
 internal sealed class InstanceRequestRouter : IAsyncDisposable
 {
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(5);
