@@ -1,7 +1,6 @@
 using System.Globalization;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
-using Coordinator.Peers.Threads;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
