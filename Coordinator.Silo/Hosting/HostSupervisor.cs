@@ -30,7 +30,7 @@ internal sealed class HostSupervisor(
     private Task _hostStopped = Task.CompletedTask;
     private BackupScheduler? _backups;
     private SecretFileReloader? _secrets;
-    private SecretPrefixRecorder? _prefixes;
+    private GroupMaintenance? _maintenance;
     private bool _wasDeclaredDead;
     private string? _loggedProblem;
 
@@ -76,12 +76,12 @@ internal sealed class HostSupervisor(
         }
     }
 
-    /// <summary>Stops the backups and the reloading of secrets.</summary>
+    /// <summary>Stops the backups, the reloading of secrets and the maintenance of the groups.</summary>
     public async Task StopServicesAsync()
     {
         await Task.WhenAll(_backups?.DisposeAsync().AsTask() ?? Task.CompletedTask, _secrets?.DisposeAsync().AsTask() ?? Task.CompletedTask);
-        await (_prefixes?.DisposeAsync() ?? ValueTask.CompletedTask);
-        (_backups, _secrets, _prefixes) = (null, null, null);
+        await (_maintenance?.DisposeAsync() ?? ValueTask.CompletedTask);
+        (_backups, _secrets, _maintenance) = (null, null, null);
     }
 
     public async ValueTask DisposeAsync()
@@ -128,11 +128,11 @@ internal sealed class HostSupervisor(
         if (options.Backup is { } backup)
         {
             monitor.Backups = _backups = new BackupScheduler(
-                backup, host.ClusterId, host.Groups, () => host.Groups[0].Leader() is { Status.IsReady: true }, logger, time);
+                backup, host.Bootstrapped.Result, host.Groups, () => host.Groups[0].Leader() is { Status.IsReady: true }, logger, time);
         }
         _secrets = new SecretFileReloader(options, renewed => RenewSecrets(host, renewed), logger, time);
         _secrets.Start();
-        _prefixes = new SecretPrefixRecorder(() => host.Groups, options.ToServerOptions().Interfaces, logger);
+        _maintenance = new GroupMaintenance(host.Groups, host.Bootstrapped, options.ToServerOptions().Interfaces, logger);
     }
 
     /// <summary>

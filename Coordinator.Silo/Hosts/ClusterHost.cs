@@ -7,7 +7,6 @@ using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
-using Coordinator.Server.Sessions;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Links;
 
@@ -30,9 +29,7 @@ internal sealed class ClusterHost : SiloHost
     private SharedDatabaseMarkerProvider? _origin;
     private SiloGroups _groups = null!;
     private SiloLinks _links = null!;
-    private AbandonedSessionExpirer? _abandoned;
     private Task _joining = Task.CompletedTask;
-    private Guid _clusterId;
 
     private ClusterHost(ClusterOptions options, string connectionString, ILogger logger)
     {
@@ -41,14 +38,15 @@ internal sealed class ClusterHost : SiloHost
         _logger = logger;
     }
 
-    protected override IReadOnlyList<GroupGateway> Gateways => _groups.Gateways;
+    public override IReadOnlyList<GroupGateway> Groups => _groups.Gateways;
 
-    protected override Welcome? Welcome =>
-        _clusterId == Guid.Empty ? null : new Welcome { ClusterId = _clusterId.ToString(), SiloId = _options.SiloId };
+    public override Task<Guid> Bootstrapped => _clusterKnown.Task;
+
+    protected override string SiloId => _options.SiloId;
 
     public SiloGroups LocalGroups => _groups;
 
-    public override bool IsReady => _clusterId != Guid.Empty && _groups.IsReady;
+    public override bool IsReady => Bootstrapped.IsCompletedSuccessfully && _groups.IsReady;
 
     public override Task Failed => _failed.Task;
 
@@ -87,7 +85,6 @@ internal sealed class ClusterHost : SiloHost
             throw;
         }
         serve(host);
-        host._abandoned = new AbandonedSessionExpirer(host.Gateways, host._clusterKnown.Task, loggers);
         host._joining = host.JoinAsync();
         return host;
     }
@@ -100,8 +97,6 @@ internal sealed class ClusterHost : SiloHost
     {
         await _stopping.CancelAsync();
         await _joining;
-        if (_abandoned is not null)
-            await _abandoned.DisposeAsync();
         if (_groups is not null)
             await _groups.HandOverAsync();
         // Stop the Raft peers before closing the links to other silos. When a link closes, the other silo assumes that
@@ -154,7 +149,7 @@ internal sealed class ClusterHost : SiloHost
         Tell = facts => _links.Tell(facts),
         ClusterKnown = clusterId =>
         {
-            _links.ClusterId = _clusterId = clusterId;
+            _links.ClusterId = clusterId;
             _clusterKnown.TrySetResult(clusterId);
             serve(this);
         },

@@ -1,11 +1,9 @@
-using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
-using Coordinator.Server.Sessions;
 
 namespace Coordinator.Silo.Hosts;
 
@@ -17,20 +15,15 @@ internal sealed class EmbeddedHost : SiloHost
 {
     private readonly SharedDatabaseMarkerProvider _origin;
     private readonly SiloGroups _groups;
-    private readonly string _siloId;
-    private readonly AbandonedSessionExpirer _abandoned;
 
-    private EmbeddedHost(SharedDatabaseMarkerProvider origin, SiloGroups groups, string siloId, ILoggerFactory loggers)
-    {
-        _origin = origin;
-        _groups = groups;
-        _siloId = siloId;
-        _abandoned = new AbandonedSessionExpirer(groups.Gateways, Task.FromResult(groups.ClusterId), loggers);
-    }
+    private EmbeddedHost(SharedDatabaseMarkerProvider origin, SiloGroups groups, string siloId) =>
+        (_origin, _groups, SiloId, Bootstrapped) = (origin, groups, siloId, Task.FromResult(groups.ClusterId));
 
-    protected override IReadOnlyList<GroupGateway> Gateways => _groups.Gateways;
+    public override IReadOnlyList<GroupGateway> Groups => _groups.Gateways;
 
-    protected override Welcome Welcome => new() { ClusterId = _groups.ClusterId.ToString(), SiloId = _siloId };
+    public override Task<Guid> Bootstrapped { get; }
+
+    protected override string SiloId { get; }
 
     public override bool IsReady => _groups.IsReady;
 
@@ -48,7 +41,7 @@ internal sealed class EmbeddedHost : SiloHost
         try
         {
             origin = new SharedDatabaseMarkerProvider(GroupOptions(connectionString, options, restore, siloId), loggers);
-            return new EmbeddedHost(origin, await SiloGroups.StartAsync(origin.Options, TimeProvider.System, loggers, cancellationToken), siloId, loggers);
+            return new EmbeddedHost(origin, await SiloGroups.StartAsync(origin.Options, TimeProvider.System, loggers, cancellationToken), siloId);
         }
         catch (Exception e)
         {
@@ -62,7 +55,6 @@ internal sealed class EmbeddedHost : SiloHost
 
     public override async ValueTask DisposeAsync()
     {
-        await _abandoned.DisposeAsync();
         await _groups.DisposeAsync();
         await _origin.DisposeAsync();
     }

@@ -211,7 +211,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
         CoordinatorException rejection = await Assert.ThrowsAsync<CoordinatorException>(() => Of(instance).Leases.TryAcquireAsync(LeaseName, "second", Day));
         Assert.Equal(ErrorCode.GrantsHeldBack, rejection.Code);
         await SilosInMemory.ExecuteAsync(
-            instance.Services.GetRequiredService<InApplicationSiloHost>().Running!.Groups[0], new Command { EndHoldBack = new EndHoldBack() });
+            instance.GetRunningHost()!.Groups[0], new Command { EndHoldBack = new EndHoldBack() });
         LeaseHandle next = await Of(instance).Leases.AcquireAsync(LeaseName, "second", Day, renews: false);
         Assert.True(next.FencingToken > token);
     }

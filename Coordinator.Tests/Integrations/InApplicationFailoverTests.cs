@@ -60,7 +60,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         CoordinatorException rejection = await Assert.ThrowsAsync<CoordinatorException>(() => Of(instance).Locks.TryAcquireAsync("orders/42"));
         Assert.Equal(ErrorCode.GrantsHeldBack, rejection.Code);
         await SilosInMemory.ExecuteAsync(
-            instance.Services.GetRequiredService<InApplicationSiloHost>().Running!.Groups[0], new Command { EndHoldBack = new EndHoldBack() });
+            instance.GetRunningHost()!.Groups[0], new Command { EndHoldBack = new EndHoldBack() });
         await using LockHandle next = await Of(instance).Locks.AcquireAsync("orders/42", WaitTimeout);
         Assert.True(next.FencingToken > held.FencingToken);
     }

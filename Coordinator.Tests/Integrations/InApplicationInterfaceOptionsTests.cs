@@ -29,7 +29,7 @@ public class InApplicationInterfaceOptionsTests(PostgresServer server) : InAppli
 
         await Of(instance).Configuration.PutAsync(Key, "swordfish");
 
-        QueryAnswer stored = await instance.Services.GetRequiredService<ILocalSilo>().Running!.Groups[0]
+        QueryAnswer stored = await instance.GetRunningHost()!.Groups[0]
             .QueryAsync(new Query { GetConfig = new GetConfig { Key = Key } }, CancellationToken.None);
         Assert.True(SecretKey.IsEncrypted(Assert.Single(stored.Entries).Value.Span));
         Assert.Equal("swordfish", (await Of(instance).Configuration.GetAsync(Key))?.GetString());
@@ -46,10 +46,9 @@ public class InApplicationInterfaceOptionsTests(PostgresServer server) : InAppli
         // The client retries a rejected secret until its request times out.
         builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = TimeSpan.FromSeconds(1));
         IHost withoutKey = await StartAsync(builder);
-        ILocalSilo silo = withoutKey.Services.GetRequiredService<ILocalSilo>();
 
         using CancellationTokenSource timeout = new(WaitTimeout);
-        while (silo.Running?.FindOtherSecretKey([]) is null)
+        while (withoutKey.GetRunningHost()?.FindOtherSecretKey([]) is null)
             await Task.Delay(20, timeout.Token);
 
         await Assert.ThrowsAnyAsync<CoordinatorException>(() => Of(withoutKey).Configuration.PutAsync(Key, "swordfish"));
@@ -90,15 +89,15 @@ public class InApplicationInterfaceOptionsTests(PostgresServer server) : InAppli
         using NotedLogs logs = new();
         HostApplicationBuilder withoutFile = Configured();
         withoutFile.Logging.AddProvider(logs);
-        ILocalSilo first = (await StartAsync(withoutFile)).Services.GetRequiredService<ILocalSilo>();
+        IHost first = await StartAsync(withoutFile);
         Assert.Contains(file, await logs.FirstAsync(1153).WaitAsync(WaitTimeout), StringComparison.Ordinal);
         await File.WriteAllTextAsync(file, $"{Convert.ToBase64String(_secretKey)}\r\n", System.Text.Encoding.Unicode);
 
         await Of(await StartAsync(Configured())).Configuration.PutAsync(Key, "swordfish");
 
         QueryAnswer stored = null!;
-        await UntilAsync(async () => first.Running?.FindOtherSecretKey([]) is not null
-            && (stored = await first.Running.Groups[0].QueryAsync(new Query { GetConfig = new() { Key = Key } }, CancellationToken.None)).Entries.Count > 0);
+        await UntilAsync(async () => first.GetRunningHost() is { } host && host.FindOtherSecretKey([]) is not null
+            && (stored = await host.Groups[0].QueryAsync(new Query { GetConfig = new() { Key = Key } }, CancellationToken.None)).Entries.Count > 0);
         Assert.True(SecretKey.IsEncrypted(stored.Entries[0].Value.Span));
         Assert.Equal("swordfish", Configured().Configuration["Shop:Password"]);
     }

@@ -25,7 +25,7 @@ public sealed class InApplicationOrleansTests(PostgresServer server) : InApplica
         IHost instance = await StartAsync(builder);
         await PutAsync(instance, "1");
 
-        var ours = (OrleansHost)instance.Services.GetRequiredService<InApplicationSiloHost>().Running!;
+        var ours = (OrleansHost)instance.GetRunningHost()!;
         string[] coordinators = [.. new[] { typeof(RaftPeerGrain), typeof(GroupCatalogueGrain), typeof(ConnectionGrain) }.Select(type => type.FullName!)];
         string[] application = GrainClassesOf(instance.Services), coordinator = GrainClassesOf(ours.Services);
         Assert.Contains(typeof(OrderGrain).FullName, application);

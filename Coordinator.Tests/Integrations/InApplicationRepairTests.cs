@@ -188,7 +188,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         IHost instance = await StartAsync();
         await PutAsync(instance, "1");
         await ExecuteAsync("CREATE PUBLICATION green FOR ALL TABLES; DELETE FROM coordinator.schema_version WHERE version >= 8");
-        OrleansHost host = (OrleansHost)instance.Services.GetRequiredService<InApplicationSiloHost>().Running!;
+        OrleansHost host = (OrleansHost)instance.GetRunningHost()!;
         host.Services.GetRequiredService<PeerDatabases>().Find("")!.RequestCheck();
         await UntilAsync(async () => (await Of(instance).Cluster.DescribeAsync()).UpgradeWarning is not null);
 

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
+using Coordinator.Server.Instances;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;

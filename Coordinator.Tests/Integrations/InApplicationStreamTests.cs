@@ -60,8 +60,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         IHost other = await StartAsync(connections);
         await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
         await connections.WaitForAsync("the primary instance at ");
-        InApplicationSiloHost silo = other.Services.GetRequiredService<InApplicationSiloHost>();
-        OrleansHost first = (OrleansHost)silo.Running!;
+        OrleansHost first = (OrleansHost)other.GetRunningHost()!;
         PrimaryStreamConnector route = first.Services.GetRequiredService<PrimaryStreamConnector>();
         SiloAddress primary = route.Primary!;
         using IMessageSocket stream = route.Open(WaitTimeout, () => { }, CancellationToken.None);
@@ -69,12 +68,12 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
 
         first.Services.GetRequiredService<IFatalErrorHandler>().OnFatalException(this, "The silo was declared dead.");
         using CancellationTokenSource timeout = new(WaitTimeout);
-        while (silo.Running is null || silo.Running == first || other.Services.GetRequiredService<InstanceAvailabilityTracker>().Route is null)
+        while ((other.GetRunningHost() ?? first) == first || other.Services.GetRequiredService<InstanceAvailabilityTracker>().Route is null)
             await Task.Delay(20, timeout.Token);
 
         ClientFrame read = new() { CorrelationId = 1, Query = new Query { GetConfig = new GetConfig { Key = "a" } } };
         Assert.NotNull(Exchange(stream, read).Query);
-        ((OrleansHost)silo.Running).Services.GetRequiredService<PrimaryStreamConnector>()
+        ((OrleansHost)other.GetRunningHost()!).Services.GetRequiredService<PrimaryStreamConnector>()
             .SiloStatusChangeNotification(primary, global::Orleans.Runtime.SiloStatus.Dead);
         Assert.True(Record.Exception(() => Exchange(stream, read)) is IOException or ObjectDisposedException);
     }
@@ -86,9 +85,8 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         IHost former = await StartAsync(connections);
         LockHandle held = await Of(former).Locks.AcquireAsync("orders", WaitTimeout);
         await PutAsync(await StartAsync(), "1");
-        InApplicationSiloHost silo = former.Services.GetRequiredService<InApplicationSiloHost>();
         InstanceAvailabilityTracker availability = former.Services.GetRequiredService<InstanceAvailabilityTracker>();
-        IServiceProvider services = ((OrleansHost)silo.Running!).Services;
+        IServiceProvider services = ((OrleansHost)former.GetRunningHost()!).Services;
         PrimaryStreamConnector route = services.GetRequiredService<PrimaryStreamConnector>();
         int port = services.GetRequiredService<ILocalSiloDetails>().SiloAddress.Endpoint.Port;
 
@@ -107,7 +105,7 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         await connections.WaitForAsync("the primary instance at ");
         await PutAsync(former, "2");
         Assert.True(held.IsHeld);
-        Assert.Null(silo.Running);
+        Assert.Null(former.GetRunningHost());
         // A slow client can also connect after the dead silo and its keys are disposed.
         using IMessageSocket stream = route.Open(WaitTimeout, () => { }, timeout.Token);
         Assert.NotNull(Exchange(stream, new ClientFrame { Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion, ClientName = "test" } }).Welcome);

@@ -87,7 +87,7 @@ public sealed class InApplicationTakeoverTests(PostgresServer server) : InApplic
         await UntilAsync(() => Task.FromResult(ListsFailure(joined)));
     }
 
-    private static SiloHost? HostOf(IHost instance) => instance.Services.GetRequiredService<InApplicationSiloHost>().Running;
+    private static SiloHost? HostOf(IHost instance) => instance.GetRunningHost();
 
     internal static bool ListsFailure(IHost instance) => HostOf(instance)!.Groups[0].GetStatus().Silos.Any(silo => silo.Link == "down");
 

@@ -28,7 +28,7 @@ public sealed class InApplicationUpgradeTests
         await using GatewayAtLevel gateway = new(level);
         await using HostOf host = new(gateway);
         InstanceAvailabilityTracker availability = application.Services.GetRequiredService<InstanceAvailabilityTracker>();
-        RunningSiloHost stopping = new(host, Task.FromResult(Guid.Empty), Address: null, new CancellationToken(canceled: true));
+        RunningSiloHost stopping = new(host, host.Bootstrapped, new(), Address: null, new CancellationToken(canceled: true));
 
         await availability.FollowAsync(stopping, database: null!);
         await availability.FollowAsync(stopping, database: null!);
@@ -45,9 +45,11 @@ public sealed class InApplicationUpgradeTests
     {
         public override bool IsReady => true;
 
-        protected override IReadOnlyList<GroupGateway> Gateways => [group];
+        public override IReadOnlyList<GroupGateway> Groups => [group];
 
-        protected override Welcome? Welcome => null;
+        public override Task<Guid> Bootstrapped => Task.FromResult(Guid.Empty);
+
+        protected override string SiloId => "a";
 
         public override ValueTask DisposeAsync() => ValueTask.CompletedTask;
     }

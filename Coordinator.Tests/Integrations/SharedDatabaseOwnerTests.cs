@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.InApplication;
+using Coordinator.Server.Instances;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

@@ -2,7 +2,7 @@ using Coordinator.Replica.Instances;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Tests the restart delays and the reported status. The simulator tests the choice of a role.</summary>
+/// <summary>Tests the restart delays, the routes and the status. The simulator tests the claims of a role.</summary>
 public sealed class InstanceLifecycleTests
 {
     private static readonly InstanceFailure Unavailable = new("unavailable", InstanceFailureKind.DatabaseUnavailable);
@@ -120,6 +120,56 @@ public sealed class InstanceLifecycleTests
         StartHost();
         InstanceStep step = _machine.Next(_now, new InstanceObservation(Guid.Empty, Primary: null, IsPrimaryConnected: false, HasPrimaryFailed: false));
         Assert.Equal((InstanceState.Stopped, InstanceStep.Wait), (Status.State, step));
+    }
+
+    [Fact]
+    public void A_stream_is_kept_without_reports_until_its_instance_is_declared_dead()
+    {
+        StartHost();
+        Assert.Equal((InstanceState.Searching, null), Place(new(RunsLeader: false, Reported: null)));
+        Assert.Equal((InstanceState.Following, "a"), Place(new(RunsLeader: false, Reported: "a")));
+        Assert.Equal((InstanceState.Following, "a"), Place(new(RunsLeader: false, Reported: null)));
+        Assert.Equal((InstanceState.Searching, null), Place(new(RunsLeader: false, Reported: null, IsRouteDead: true)));
+        Assert.Equal((InstanceState.Primary, ""), Place(new(RunsLeader: true, Reported: "a")));
+        Assert.Equal((InstanceState.Searching, null), Place(new(RunsLeader: false, Reported: null)));
+    }
+
+    [Fact]
+    public void The_primary_that_the_database_names_overrides_stalled_reports()
+    {
+        StartHost();
+        Assert.Equal((InstanceState.Following, "b"), Place(new(RunsLeader: false, Reported: "a", Located: "b")));
+        _machine.OnReady(_now);
+        Assert.Equal(("b", true), (Status.Route, Status.IsForwardingStalled));
+
+        Assert.Equal((InstanceState.Following, ""), Place(new(RunsLeader: false, Reported: "")));
+        Assert.False(Status.IsForwardingStalled);
+    }
+
+    [Theory]
+    [InlineData("a b", "b")]
+    [InlineData("a c", "a")]
+    [InlineData("", null)]
+    public void An_instance_that_was_declared_dead_uses_a_survivor_until_its_next_host_starts(string survivors, string? expected)
+    {
+        StartHost();
+        Place(new(RunsLeader: false, Reported: "b"));
+
+        _machine.OnDeclaredDead(survivors.Split(' ', StringSplitOptions.RemoveEmptyEntries));
+        Place(new(RunsLeader: true, Reported: null));
+        _machine.OnHostStopping(_now);
+        _machine.OnAttemptEnded(_now, DeclaredDead);
+        RunAttempt(Unavailable);
+        Assert.Equal((expected, expected is not null), (Status.Route, Status.IsForwardingStalled));
+
+        StartHost();
+        Assert.Equal((null, false), (Status.Route, Status.IsForwardingStalled));
+    }
+
+    private (InstanceState, string?) Place(InstancePlacement seen)
+    {
+        _machine.OnPlacement(seen);
+        return (Status.State, Status.Route);
     }
 
     private static TimeSpan At(int seconds) => TimeSpan.FromSeconds(seconds);

@@ -5,6 +5,7 @@ using Coordinator.InApplication;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Silo.Hosts;
+using Coordinator.Tests.Integrations;
 using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
@@ -107,7 +108,7 @@ internal sealed class RestorableCluster(PostgresServer server, RestoreHost host)
         _stops.Push(() => ((IAsyncDisposable)application).DisposeAsync().AsTask());
         _stops.Push(() => application.StopAsync());
         await application.StartAsync();
-        _gateway = () => application.Services.GetRequiredService<InApplicationSiloHost>().Running?.Groups[0];
+        _gateway = () => application.GetRunningHost()?.Groups[0];
     }
 
     private async Task StartEmbeddedAsync(string connectionString)

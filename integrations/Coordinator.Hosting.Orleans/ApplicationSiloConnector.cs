@@ -1,5 +1,3 @@
-using Coordinator.Client.Connection;
-using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
@@ -21,23 +19,12 @@ namespace Coordinator.Hosting.Orleans;
 /// </summary>
 internal sealed class ApplicationSiloConnector(
     IServiceProvider services, InApplicationSettingsSource settings, InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability)
-    : ILocalSilo, IHostedLifecycleService
+    : IHostedLifecycleService
 {
-    private volatile RunningSiloHost? _running;
     private Task _following = Task.CompletedTask;
-
-    public SiloHost? Running => _running?.Host;
 
     private InstanceDatabase Database =>
         field ??= InstanceDatabase.Of(OrleansGroupOptionsReader.DatabaseOf(services.GetRequiredService<OrleansGroupOptions>()));
-
-    public async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
-    {
-        (SiloHost host, Task<Guid> bootstrapped, _, CancellationToken ending) = _running!;
-        HttpInterfaceOptions interfaces = services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
-        return InProcessConnection.Open(
-            host.Groups, interfaces, await bootstrapped.WaitAsync(cancellationToken), InApplicationRegistration.LogOf(services), ending);
-    }
 
     /// <summary>Creates a missing database before Orleans uses it.</summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
@@ -58,20 +45,17 @@ internal sealed class ApplicationSiloConnector(
 
     public async Task StartAsync(CancellationToken cancellationToken)
     {
-        OrleansGroups groups = services.GetRequiredService<OrleansGroups>();
-        ILocalSiloDetails silo = services.GetRequiredService<ILocalSiloDetails>();
-        _running = new RunningSiloHost(
-            new GroupsHost(groups, services.GetRequiredService<DatabaseOwnership>(), silo.Name), groups.Founded, silo.SiloAddress.Endpoint.Address,
-            services.GetRequiredService<SiloStoppingSignal>().Token);
+        OrleansGroupsHost host = new(services);
+        RunningSiloHost running = new(
+            host, host.Bootstrapped, services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value,
+            services.GetRequiredService<ILocalSiloDetails>().SiloAddress.Endpoint.Address, services.GetRequiredService<SiloStoppingSignal>().Token);
         Database.Tables = OrleansTables.SourceOf(services);
         lifecycle.Apply((machine, now) => machine.OnStarting(now));
-        _running.Ending.Register(() => lifecycle.Apply((machine, _) => machine.OnStopped()));
-        HttpInterfaceOptions interfaces = services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
+        running.Ending.Register(() => lifecycle.Apply((machine, _) => machine.OnStopped()));
         _following = Task.WhenAll(
-            availability.FollowAsync(_running, Database),
-            CoordctlConnectionAcceptor.PollAsync(Database, _running, interfaces, InApplicationRegistration.LogOf(services)));
+            availability.FollowAsync(running, Database), CoordctlConnectionAcceptor.PollAsync(Database, running, InApplicationRegistration.LogOf(services)));
         await availability.WaitForStartAsync(cancellationToken);
-        settings.Follow(this);
+        settings.Follow(availability);
     }
 
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -81,19 +65,5 @@ internal sealed class ApplicationSiloConnector(
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     // Orleans skips the signal that ends the task if the shutdown times out.
-    public Task StoppedAsync(CancellationToken cancellationToken) => _running is { Ending.IsCancellationRequested: true } ? _following : Task.CompletedTask;
-
-    private sealed class GroupsHost(OrleansGroups groups, DatabaseOwnership ownership, string name) : SiloHost
-    {
-        public override bool IsReady => groups.IsReady;
-
-        public override string? StartProblem => groups.Founded.Exception?.InnerException?.Message ?? ownership.Problem;
-
-        protected override IReadOnlyList<GroupGateway> Gateways => groups.Gateways;
-
-        protected override Welcome? Welcome =>
-            groups.Founded.IsCompletedSuccessfully ? new Welcome { ClusterId = groups.Founded.Result.ToString(), SiloId = name } : null;
-
-        public override ValueTask DisposeAsync() => groups.DisposeAsync();
-    }
+    public Task StoppedAsync(CancellationToken cancellationToken) => availability.Running is null ? _following : Task.CompletedTask;
 }

@@ -5,6 +5,7 @@ using Coordinator.Configuration.Provider;
 using Coordinator.Grains.Orleans;
 using Coordinator.Hosting.Orleans;
 using Coordinator.InApplication;
+using Coordinator.Server.Instances;
 using Coordinator.Silo.Orleans;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -72,7 +73,7 @@ public static class CoordinatorSiloHostingExtensions
             IsInApplicationSilo = true,
             ReadPeerDatabases = () => ReadOptions().Databases.Values,
         };
-        InApplicationRegistration.Add<ApplicationSiloConnector>(services, builder.Configuration, settings);
+        InApplicationRegistration.Add(services, builder.Configuration, settings);
         services.Replace(ServiceDescriptor.Singleton(provider => provider.GetRequiredService<IClusterClient>().GetCoordinator()));
         services.AddOptions<CoordinatorClientOptions>().PostConfigure<InstanceAvailabilityTracker>((options, availability) =>
         {
@@ -83,7 +84,7 @@ public static class CoordinatorSiloHostingExtensions
         if (DesignTimeDetector.IsActive)
             return builder;
         services.AddSingleton(provider => reader.Read(provider.GetRequiredService<IConfiguration>(), InApplicationRegistration.LogOf(provider)));
-        services.AddHostedService(provider => provider.GetRequiredService<ApplicationSiloConnector>());
+        services.AddHostedService<ApplicationSiloConnector>();
         return CoordinatorSiloBuilderExtensions.AddToApplication(builder, bypassesFilters: true);
     }
 }

@@ -67,11 +67,11 @@ public static class CoordinatorEndpointRouteBuilderExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentNullException.ThrowIfNull(pattern);
         IServiceProvider services = endpoints.ServiceProvider;
-        ILocalSilo silo = services.GetService<ILocalSilo>()
+        InstanceAvailabilityTracker availability = services.GetService<InstanceAvailabilityTracker>()
             ?? throw new InvalidOperationException(
                 "MapCoordinator requires Coordinator's services. Call builder.AddCoordinator or silo.UseCoordinator with a connection name first.");
         ILogger log = services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLogMessages.Category);
-        InApplicationHttpEndpoint pages = new(silo, endpoints, policies, log);
+        InApplicationHttpEndpoint pages = new(availability, endpoints, policies, log);
         // The endpoint's conventions are complete only after the application has started.
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(
             () => EndpointPolicyWarningLogger.LogAsync(services, pages, log).GetAwaiter().GetResult());

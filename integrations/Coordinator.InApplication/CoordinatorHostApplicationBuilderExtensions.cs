@@ -2,6 +2,7 @@ using Coordinator.Client;
 using Coordinator.Client.Settings;
 using Coordinator.Configuration.Provider;
 using Coordinator.InApplication;
+using Coordinator.Server.Instances;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
@@ -127,7 +128,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
             Configure(options, builder.Configuration, services: null);
             return HasDatabase(options) ? options : throw new InvalidOperationException(noDatabase);
         }, builder.Services, builder.Configuration, environment);
-        InApplicationRegistration.Add<InApplicationSiloHost>(builder.Services, builder.Configuration, settings);
+        InApplicationRegistration.Add(builder.Services, builder.Configuration, settings);
+        builder.Services.AddSingleton<InApplicationSiloHost>();
         // Insert the silo as the first hosted service, so that it starts first and stops last. Other hosted services
         // may need locks while they start.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(

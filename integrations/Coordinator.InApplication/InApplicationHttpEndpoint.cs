@@ -2,6 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Http;
+using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
@@ -19,7 +20,8 @@ namespace Coordinator.InApplication;
 /// <param name="policies">
 /// The names of the read and write policies, or null if every caller can change everything.
 /// </param>
-internal sealed class InApplicationHttpEndpoint(ILocalSilo silo, IEndpointRouteBuilder endpoints, (string Read, string Write)? policies, ILogger log)
+internal sealed class InApplicationHttpEndpoint(
+    InstanceAvailabilityTracker availability, IEndpointRouteBuilder endpoints, (string Read, string Write)? policies, ILogger log)
 {
     private const string Forgotten =
         "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization() "
@@ -51,7 +53,7 @@ internal sealed class InApplicationHttpEndpoint(ILocalSilo silo, IEndpointRouteB
         request.Path = path.Value[length..];
         try
         {
-            await PipelineOf(silo.Running).Serve(context);
+            await PipelineOf(availability.Running?.Host).Serve(context);
         }
         finally
         {
@@ -90,7 +92,7 @@ internal sealed class InApplicationHttpEndpoint(ILocalSilo silo, IEndpointRouteB
     /// </summary>
     private Pipeline PipelineOf(SiloHost? host)
     {
-        bool isBootstrapped = host?.IsBootstrapped == true;
+        bool isBootstrapped = host is { Bootstrapped.IsCompletedSuccessfully: true };
         if (_pipeline is { } known && known.Host == host && known.IsBootstrapped == isBootstrapped)
             return known;
         IApplicationBuilder made = endpoints.CreateApplicationBuilder();

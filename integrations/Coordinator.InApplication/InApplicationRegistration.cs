@@ -14,10 +14,9 @@ namespace Coordinator.InApplication;
 internal static class InApplicationRegistration
 {
     /// <summary>Registers the client, its options, the settings and the services of <c>MapCoordinator</c>.</summary>
-    public static void Add<TSilo>(IServiceCollection services, IConfiguration configuration, InApplicationSettingsSource settings)
-        where TSilo : class, ILocalSilo
+    public static void Add(IServiceCollection services, IConfiguration configuration, InApplicationSettingsSource settings)
     {
-        if (services.Any(service => service.ServiceType == typeof(ILocalSilo)))
+        if (services.Any(service => service.ServiceType == typeof(InstanceAvailabilityTracker)))
             throw new InvalidOperationException("UseCoordinator or AddCoordinator has already been called. An application can join only one cluster.");
         if (configuration is IConfigurationBuilder sources)
             settings.Service.AddTo(sources);
@@ -33,8 +32,6 @@ internal static class InApplicationRegistration
                 ? "The Orleans silo that hosts Coordinator has not started yet. Move this work to a startup task that is registered after UseOrleans."
                 : null,
         });
-        services.AddSingleton<TSilo>();
-        services.AddSingleton<ILocalSilo>(provider => provider.GetRequiredService<TSilo>());
         // The endpoint of MapCoordinator accepts the host names in the application's own AllowedHosts setting.
         services.AddInterfaceServices().Configure<IConfiguration>((options, built) => options.AllowedHosts =
             built["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts ? hosts : ["*"]);

@@ -24,7 +24,7 @@ internal sealed class InApplicationSettingsSource(
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
 
-    private readonly TaskCompletionSource<ILocalSilo> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<InstanceAvailabilityTracker> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The sources of a starting application share one read of the database, without keeping the state in memory.
     private readonly WeakReference<ReadOnlyStateGateway[]> _stored = new(null!);
@@ -44,7 +44,7 @@ internal sealed class InApplicationSettingsSource(
         HasSeveralPeers = IsInApplicationSilo,
     };
 
-    public void Follow(ILocalSilo silo) => _running.TrySetResult(silo);
+    public void Follow(InstanceAvailabilityTracker availability) => _running.TrySetResult(availability);
 
     /// <summary>
     /// Validates the options and gets the encryption keys for stored secret values. The service provider does not exist
@@ -109,17 +109,30 @@ internal sealed class InApplicationSettingsSource(
             throw new InvalidOperationException("Its Orleans silo is not running. Drop the rollout in the console or with coordctl.");
         InstanceOptions options = read();
         InstanceLifecycleDriver lifecycle = new(IsResettable, TimeProvider.System, NullLogger.Instance);
-        await new InstanceSiloRunner(
-            options, _interfaces, InstanceDatabase.Of(options), lifecycle, NullLoggerFactory.Instance, ServeAsync, cancellationToken).RunAsync();
-
-        async Task ServeAsync(RunningSiloHost running, CancellationTokenSource ending)
+        InstanceAvailabilityTracker availability = new(lifecycle, NullLogger.Instance);
+        using CancellationTokenSource leaving = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        await using InstanceSiloRunner runner = new(
+            options, _interfaces, TimeSpan.MaxValue, InstanceDatabase.Of(options), lifecycle, availability, NullLoggerFactory.Instance, leaving.Token);
+        Task running = RunAsync();
+        try
         {
-            Guid cluster = await running.Bootstrapped.WaitAsync(ending.Token);
+            // The client's timeouts begin only when the host serves.
+            await await Task.WhenAny(running, lifecycle.Settled);
             CoordinatorClientOptions connection = new();
-            InApplicationClusterAccessor.Connect(
-                connection, _ => Task.FromResult(InProcessConnection.Open(running.Host.Groups, _interfaces, cluster, NullLogger.Instance, running.Ending)));
+            InApplicationClusterAccessor.Connect(connection, availability.OpenSocketAsync);
             await using CoordinatorClient client = new(connection);
             await use(client);
+        }
+        finally
+        {
+            await leaving.CancelAsync();
+            await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        async Task RunAsync()
+        {
+            while (true)
+                await runner.RunAttemptAsync();
         }
     }
 }

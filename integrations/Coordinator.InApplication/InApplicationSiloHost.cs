@@ -3,9 +3,7 @@ using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Settings;
 using Coordinator.Contracts;
-using Coordinator.Peers.Startup;
 using Coordinator.Replica.Instances;
-using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Instances.WarmUp;
 using Coordinator.Silo.Http;
@@ -30,7 +28,7 @@ namespace Coordinator.InApplication;
 internal sealed class InApplicationSiloHost(
     IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InApplicationSettingsSource settings,
     InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability, IServiceProvider services, ILoggerFactory loggers)
-    : ILocalSilo, IHostedLifecycleService, IAsyncDisposable, IDisposable
+    : IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan DisposeTimeout = TimeSpan.FromSeconds(5);
@@ -43,17 +41,12 @@ internal sealed class InApplicationSiloHost(
     private readonly ILogger _log = loggers.CreateLogger(InstanceLogMessages.Category);
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
-    private volatile RunningSiloHost? _running;
-    private volatile TaskCompletionSource _nextStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task? _runs;
     private volatile bool _isStopped;
 
     // Create the InstanceDatabase only once. It detects later password changes only if it is created before the
     // connection string in the configuration changes for the first time.
     private InstanceDatabase? _database;
-
-    /// <summary>The running host, or null if none is running.</summary>
-    public SiloHost? Running => _running?.Host;
 
     private Task Runs => Volatile.Read(ref _runs) ?? Task.CompletedTask;
 
@@ -63,21 +56,10 @@ internal sealed class InApplicationSiloHost(
     /// Waits for a running silo and opens a connection to it for the application's client. The first call starts the
     /// silo if the application's host has not started yet.
     /// </summary>
-    public async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
+    public Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
     {
         Start();
-        while (true)
-        {
-            // Read the signal before the host, so that a concurrent start cannot be missed.
-            Task nextStarted = _nextStarted.Task;
-            // A host that is ending would close the connection, which the client counts as a failure.
-            if (_running is { Ending.IsCancellationRequested: false } running)
-            {
-                Guid clusterId = await running.Bootstrapped.WaitAsync(cancellationToken);
-                return InProcessConnection.Open(running.Host.Groups, interfaces.Value, clusterId, _log, running.Ending);
-            }
-            await nextStarted.WaitAsync(cancellationToken);
-        }
+        return availability.OpenSocketAsync(cancellationToken);
     }
 
     /// <summary>
@@ -99,7 +81,7 @@ internal sealed class InApplicationSiloHost(
         section.LogProblems(_log);
         Start();
         await availability.WaitForStartAsync(cancellationToken);
-        settings.Follow(this);
+        settings.Follow(availability);
     }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -107,7 +89,7 @@ internal sealed class InApplicationSiloHost(
     /// <summary>Prepares for a takeover, unless this instance already runs the primary instance's code.</summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
-        if (!_stopping.IsCancellationRequested && Running?.Groups.Any(group => group.Leader() is not null) != true)
+        if (!_stopping.IsCancellationRequested && availability.Running?.Host.Groups.Any(group => group.Leader() is not null) != true)
             FailoverJitWarmUp.Start(new ExceptionSafeLogger(_log));
         return Task.CompletedTask;
     }
@@ -209,16 +191,14 @@ internal sealed class InApplicationSiloHost(
             lifecycle.Apply((machine, now) => machine.OnStarting(now));
             try
             {
-                run ??= new InstanceSiloRunner(options.Value, interfaces.Value, Database, lifecycle, loggers, ServeAsync, _stopping.Token)
-                {
-                    SessionTtl = services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue.SessionTtl,
-                };
-                await run.RunAsync();
+                TimeSpan sessionTtl = services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue.SessionTtl;
+                run ??= new InstanceSiloRunner(options.Value, interfaces.Value, sessionTtl, Database, lifecycle, availability, loggers, _stopping.Token);
+                await run.RunAttemptAsync();
             }
             // Orleans reports a canceled start in many ways, and none of them is a failure.
             catch (Exception) when (_stopping.IsCancellationRequested)
             {
-                return;
+                break;
             }
             catch (Exception e)
             {
@@ -228,35 +208,6 @@ internal sealed class InApplicationSiloHost(
             TimeSpan delay = ExponentialBackoff.ApplyJitter(lifecycle.Apply((machine, now) => machine.OnAttemptEnded(now, failure)), Random.Shared);
             await Task.Delay(delay, lifecycle.Time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-    }
-
-    /// <summary>Makes the host available until it fails or must stop.</summary>
-    private async Task ServeAsync(RunningSiloHost running, CancellationTokenSource ending)
-    {
-        TaskCompletionSource started = _nextStarted;
-        _running = running;
-        _nextStarted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        started.SetResult();
-        Task following = availability.FollowAsync(running, Database);
-        try
-        {
-            // A host that is no longer followed has no lifecycle, so it must be replaced too.
-            await await Task.WhenAny(running.Host.Failed, running.Bootstrapped, following);
-            await await Task.WhenAny(running.Host.Failed, following);
-            ending.Token.ThrowIfCancellationRequested();
-        }
-        catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead)
-        {
-            // After a process pause, the sessions of this instance can expire before the next silo runs.
-            running.Route?.RouteToSurvivor();
-            throw;
-        }
-        finally
-        {
-            _running = null;
-            // Close the connections before the silo stops, so that clients use the route or wait for the next silo.
-            await ending.CancelAsync();
-            await following;
-        }
+        await (run?.DisposeAsync() ?? ValueTask.CompletedTask);
     }
 }

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.Instances;
 
 /// <summary>
-/// Decides when an application instance starts, follows, takes over and restarts, and which cause it reports while it
-/// cannot serve requests. The hosts of both connection modes supply the evidence and perform the steps.
+/// Decides when an application instance starts, follows, takes over and restarts, where its client connects, and which
+/// cause it reports while it cannot serve requests. The hosts of both modes supply the evidence and perform the steps.
 /// </summary>
 /// <remarks>
 /// Invariant: no failure is final. Every state except <see cref="InstanceState.Stopped"/> leads back to a role.
@@ -84,12 +84,15 @@ internal sealed class InstanceLifecycle(bool isResettable)
         if (HasHost || State == InstanceState.Stopped)
             return;
         (HasJoined, _checkedAt, _claimsFrom, _shortPeerRuns, Claimed) = (false, now, now, 0, null);
+        ClearRoute();
         Enter(InstanceState.Searching);
     }
 
     /// <summary>Records that the host stops. In a resettable instance, requests wait for the next host.</summary>
     public void OnHostStopping(TimeSpan now)
     {
+        if (HasHost)
+            ClearRoute();
         Enter(InstanceState.Restarting);
         if (isResettable && State == InstanceState.Restarting)
             Status = Status with { StartEndsAt = now + MaxStart };
@@ -119,16 +122,18 @@ internal sealed class InstanceLifecycle(bool isResettable)
         };
     }
 
-    public void OnStopped() => Status = Status with { State = InstanceState.Stopped, StartEndsAt = TimeSpan.MinValue };
+    public void OnStopped() => Status = Status with { State = InstanceState.Stopped, StartEndsAt = TimeSpan.MinValue, Route = null };
 
     /// <summary>Records that the host can serve requests, which ends an outage.</summary>
     public void OnReady(TimeSpan now)
     {
         bool joins = !HasJoined;
         (HasJoined, _checkedAt, _awaitsDatabase) = (true, now, false);
-        Status = new InstanceStatus
+        Status = Status with
         {
-            State = State,
+            Problem = null,
+            LoggedProblem = null,
+            IsProblemPermanent = false,
             StartEndsAt = joins && now < Status.StartEndsAt ? now + FirstResponseTimeout : Status.StartEndsAt,
             HasSettled = true,
         };
@@ -164,11 +169,34 @@ internal sealed class InstanceLifecycle(bool isResettable)
         _awaitsDatabase = failure.Kind == InstanceFailureKind.DatabaseUnavailable && !HasHost;
     }
 
-    /// <summary>Records the role in a cluster with direct connections, where Orleans places the peer.</summary>
-    public void OnPlaced(bool isPrimary, bool isReady)
+    /// <summary>Chooses the role and the client's route in a cluster whose peer Orleans places.</summary>
+    public void OnPlacement(InstancePlacement seen)
     {
-        if (HasHost)
-            Enter(isPrimary ? InstanceState.Primary : isReady ? InstanceState.Following : InstanceState.Searching);
+        if (!HasHost)
+            return;
+        string? route = seen switch
+        {
+            { RunsLeader: true } => "",
+            { Located: { } located } => located,
+            { Reported: { } reported } => reported,
+            // A primary instance with a starved thread pool sends no reports, but still accepts streams.
+            _ => Status.Route is "" || seen.IsRouteDead ? null : Status.Route,
+        };
+        Status = Status with { Route = route, IsForwardingStalled = seen.Located is not null };
+        Enter(seen.RunsLeader ? InstanceState.Primary : route is null ? InstanceState.Searching : InstanceState.Following);
+    }
+
+    /// <summary>
+    /// Routes the client to another instance until the next host has started, because its sessions could expire before
+    /// then. Any instance is sufficient, because each one forwards the requests of a stream.
+    /// </summary>
+    /// <param name="survivors">The routes to the other active instances.</param>
+    public void OnDeclaredDead(IReadOnlyList<string> survivors)
+    {
+        // Prefer the current route, so that the client keeps a working stream.
+        string? route = survivors.FirstOrDefault(survivor => survivor == Status.Route) ?? (survivors.Count > 0 ? survivors[0] : null);
+        Status = Status with { Route = route, IsForwardingStalled = route is not null };
+        Enter(InstanceState.Restarting);
     }
 
     /// <summary>Chooses the next step of an instance that communicates through the database.</summary>
@@ -242,6 +270,8 @@ internal sealed class InstanceLifecycle(bool isResettable)
         OnPeersRejected(now, new InstanceFailure(failure, InstanceFailureKind.ClusterRejected));
         return InstanceStep.Resign;
     }
+
+    private void ClearRoute() => Status = Status with { Route = null, IsForwardingStalled = false };
 
     private void Record(InstanceFailure failure, bool logsChange) => Status = Status with
     {

@@ -5,6 +5,15 @@ internal sealed record InstanceStatus
 {
     public InstanceState State { get; init; }
 
+    /// <summary>
+    /// The endpoint to which the client opens a stream, an empty string for the host in its own process, or null if the
+    /// client keeps its connection.
+    /// </summary>
+    public string? Route { get; init; }
+
+    /// <summary>Whether only <see cref="Route"/> can serve requests, because the host is starved or dead.</summary>
+    public bool IsForwardingStalled { get; init; }
+
     /// <summary>The reason why the instance cannot serve requests, or null if no reason is known.</summary>
     public string? Problem { get; init; }
 

@@ -24,9 +24,8 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
     private readonly Task _recording;
 
     /// <summary>Starts to record, and runs the <see cref="OldSecretExpirer"/> until disposal.</summary>
-    /// <param name="whenReady">Returns the groups, or null while the silo cannot serve requests.</param>
-    public SecretPrefixRecorder(Func<IReadOnlyList<GroupGateway>?> whenReady, HttpInterfaceOptions options, ILogger log) =>
-        _recording = Task.Run(() => RunAsync(whenReady, options, log));
+    public SecretPrefixRecorder(IReadOnlyList<GroupGateway> groups, Task<Guid> clusterId, HttpInterfaceOptions options, ILogger log) =>
+        _recording = Task.Run(() => RunAsync(groups, clusterId, options, log));
 
     /// <summary>Returns false if the attempt must be repeated.</summary>
     /// <param name="groups">The number of groups in the cluster.</param>
@@ -53,15 +52,14 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
         await _recording;
     }
 
-    private async Task RunAsync(Func<IReadOnlyList<GroupGateway>?> whenReady, HttpInterfaceOptions options, ILogger log)
+    private async Task RunAsync(IReadOnlyList<GroupGateway> groups, Task<Guid> clusterId, HttpInterfaceOptions options, ILogger log)
     {
         Task expiring = Task.CompletedTask;
         try
         {
             if (options.Secrets is { KeysInCode: null, Configured.Problem: { } problem })
                 log.KeyFileUnusable(problem);
-            IReadOnlyList<GroupGateway>? groups;
-            while ((groups = whenReady()) is null)
+            while (!clusterId.IsCompletedSuccessfully || !groups.All(group => group.IsReady))
                 await Task.Delay(ReadyInterval, _stopping.Token);
             expiring = OldSecretExpirer.RunAsync(groups, TimeProvider.System, log, _stopping.Token);
             while (options.Secrets.Pending is { } unknown && await unknown.RefreshAsync(groups[0], _stopping.Token) is not null)

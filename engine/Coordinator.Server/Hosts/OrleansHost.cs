@@ -20,13 +20,11 @@ namespace Coordinator.Server.Hosts;
 /// Runs Raft peers as grains in a silo of a dedicated Orleans cluster. HTTP requests are served from the start.
 /// WebSocket clients are served once the cluster is bootstrapped.
 /// </summary>
-internal sealed class OrleansHost : SiloHost
+internal sealed class OrleansHost : OrleansGroupsHost
 {
     private static readonly TimeSpan DeadStopTimeout = TimeSpan.FromMilliseconds(500);
 
     private readonly IHost _host;
-    private readonly OrleansHostOptions _options;
-    private readonly OrleansGroups _groups;
     private readonly SiloNameResolver _names;
     private readonly OutageDeduplicatingLoggerFactory _loggers;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -35,11 +33,10 @@ internal sealed class OrleansHost : SiloHost
     private volatile bool _isStopping;
 
     private OrleansHost(IHost host, OrleansHostOptions options)
+        : base(host.Services)
     {
         _host = host;
-        _options = options;
         _loggers = host.Services.GetRequiredService<OutageDeduplicatingLoggerFactory>();
-        _groups = host.Services.GetRequiredService<OrleansGroups>();
         _names = host.Services.GetRequiredService<SiloNameResolver>();
         Failed = Task.WhenAny(_failed.Task, host.Services.GetRequiredService<OrleansFatalErrorHandler>().Failed).Unwrap();
         if (host.Services.GetRequiredService<IMembershipTable>() is SkewTolerantMembershipTable membership)
@@ -50,22 +47,7 @@ internal sealed class OrleansHost : SiloHost
         host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(SiloStopped);
     }
 
-    protected override IReadOnlyList<GroupGateway> Gateways => _groups.Gateways;
-
-    protected override Welcome? Welcome => _groups.Founded.IsCompletedSuccessfully
-        ? new Welcome { ClusterId = _groups.Founded.Result.ToString(), SiloId = _options.SiloName }
-        : null;
-
-    public IServiceProvider Services => _host.Services;
-
-    /// <summary>Completes with the cluster id when it is known.</summary>
-    public Task<Guid> Bootstrapped => _groups.Founded;
-
-    public override bool IsReady => _groups.IsReady;
-
     public override Task Failed { get; }
-
-    public override string? StartProblem => Services.GetRequiredService<DatabaseOwnership>().Problem;
 
     /// <summary>
     /// The automatically generated security keys that this host owns, or null if it owns none. The host disposes the
@@ -171,7 +153,7 @@ internal sealed class OrleansHost : SiloHost
         finally
         {
             // Dispose of the groups even if the silo never started.
-            await _groups.DisposeAsync();
+            await base.DisposeAsync();
             await _following;
             if (_hasStarted || FailedSiloStartCleanup.AllowsDisposal)
                 await ((IAsyncDisposable)_host).DisposeAsync();
@@ -235,7 +217,7 @@ internal sealed class OrleansHost : SiloHost
     {
         try
         {
-            await _groups.Founded;
+            await Bootstrapped;
             serve(this);
         }
         catch (OperationCanceledException)

@@ -22,31 +22,21 @@ internal abstract class SiloHost : IAsyncDisposable
     public abstract bool IsReady { get; }
 
     /// <summary>One gateway per group, ordered by group number.</summary>
-    protected abstract IReadOnlyList<GroupGateway> Gateways { get; }
+    public abstract IReadOnlyList<GroupGateway> Groups { get; }
 
-    /// <summary>
-    /// The first message that a WebSocket client receives, or null until the cluster id is known. WebSocket clients are
-    /// not served before then.
-    /// </summary>
-    protected abstract Welcome? Welcome { get; }
+    /// <summary>Completes with the cluster id when it is known. WebSocket clients are not served before then.</summary>
+    public abstract Task<Guid> Bootstrapped { get; }
 
-    /// <summary>Whether the cluster id is known. WebSocket clients are served only when this is true.</summary>
-    internal bool IsBootstrapped => Welcome is not null;
-
-    /// <summary>The cluster id, which is available once the silo is ready.</summary>
-    internal Guid ClusterId => Guid.Parse(Welcome!.ClusterId);
-
-    /// <summary>The gateways of the Raft groups, ordered by group number.</summary>
-    internal IReadOnlyList<GroupGateway> Groups => Gateways;
+    protected abstract string SiloId { get; }
 
     /// <summary>The result of the last health check of this silo's databases, or null if none has run.</summary>
-    public virtual DatabaseHealth? DatabaseHealth => Gateways.Count == 0 ? null : Gateways[0].Database?.Invoke();
+    public virtual DatabaseHealth? DatabaseHealth => Groups.Count == 0 ? null : Groups[0].Database?.Invoke();
 
     /// <summary>
     /// Returns the size of the stored configuration, in bytes, for each Raft group that this silo leads.
     /// </summary>
     public IEnumerable<(int Group, long Bytes)> ConfigurationSizes() =>
-        Gateways.Select(group => (group.Group, Leader: group.Leader())).Where(one => one.Leader is not null)
+        Groups.Select(group => (group.Group, Leader: group.Leader())).Where(one => one.Leader is not null)
             .Select(one => (one.Group, one.Leader!.Status.ConfigurationBytes));
 
     /// <summary>
@@ -54,7 +44,7 @@ internal abstract class SiloHost : IAsyncDisposable
     /// Groups that have not been inspected yet are omitted.
     /// </summary>
     public IEnumerable<(int Group, LongWaits Waits)> FindLongWaits() =>
-        Gateways.Select(group => (group.Group, Waits: group.LongWaits())).Where(one => one.Waits is not null).Select(one => (one.Group, one.Waits!.Value));
+        Groups.Select(group => (group.Group, Waits: group.LongWaits())).Where(one => one.Waits is not null).Select(one => (one.Group, one.Waits!.Value));
 
     /// <summary>Publishes this silo's status report to the other silos, if there are any.</summary>
     /// <param name="report">The report, which must not be modified afterward.</param>
@@ -67,19 +57,19 @@ internal abstract class SiloHost : IAsyncDisposable
     /// </summary>
     public (DateTimeOffset? Locks, DateTimeOffset? Leases) GetGracePeriodEnds()
     {
-        GroupStatus[] groups = [.. Gateways.Select(group => group.GetStatus())];
+        GroupStatus[] groups = [.. Groups.Select(group => group.GetStatus())];
         return (groups.Max(group => group.HeldBackUntil), groups.Max(group => group.LeasesHeldBackUntil));
     }
 
     /// <summary>The lowest feature level of the groups, or null if this silo does not know it.</summary>
-    public int? FeatureLevel => Gateways.Min(group => group.KnownFeatureLevel);
+    public int? FeatureLevel => Groups.Min(group => group.KnownFeatureLevel);
 
     /// <summary>
     /// Returns the id of a silo that encrypts secret values with a key that is not in <paramref name="known"/>, or null
     /// if there is no such silo.
     /// </summary>
-    public string? FindOtherSecretKey(IReadOnlyList<uint> known) => Gateways.Count == 0 ? null
-        : Gateways[0].SecretKeys().Where(other => !known.Contains(other.Key)).Select(other => other.Silo).FirstOrDefault();
+    public string? FindOtherSecretKey(IReadOnlyList<uint> known) => Groups.Count == 0 ? null
+        : Groups[0].SecretKeys().Where(other => !known.Contains(other.Key)).Select(other => other.Silo).FirstOrDefault();
 
     /// <summary>
     /// Returns whether every authenticated caller is allowed to administer the cluster, or null if that cannot be
@@ -97,7 +87,7 @@ internal abstract class SiloHost : IAsyncDisposable
         };
         try
         {
-            return (await Gateways[0].QueryAsync(query, timeout.Token)).Error switch
+            return (await Groups[0].QueryAsync(query, timeout.Token)).Error switch
             {
                 ErrorCode.Ok => true,
                 ErrorCode.Unauthenticated or ErrorCode.PermissionDenied => false,
@@ -136,7 +126,7 @@ internal abstract class SiloHost : IAsyncDisposable
     public void Configure(IApplicationBuilder pipeline)
     {
         pipeline.UseCoordinatorGuards();
-        pipeline.UseCoordinatorAuthentication(Gateways);
+        pipeline.UseCoordinatorAuthentication(Groups);
         MapInterfaces(pipeline);
     }
 
@@ -154,9 +144,9 @@ internal abstract class SiloHost : IAsyncDisposable
 
     private void MapInterfaces(IApplicationBuilder pipeline)
     {
-        if (Welcome is { } welcome)
-            pipeline.MapCoordinatorWire(Gateways, welcome);
-        pipeline.MapCoordinatorHttp(Gateways);
+        if (Bootstrapped.IsCompletedSuccessfully)
+            pipeline.MapCoordinatorWire(Groups, new Welcome { ClusterId = Bootstrapped.Result.ToString(), SiloId = SiloId });
+        pipeline.MapCoordinatorHttp(Groups);
     }
 
     /// <summary>

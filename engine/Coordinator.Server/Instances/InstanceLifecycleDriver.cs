@@ -28,7 +28,7 @@ internal sealed class InstanceLifecycleDriver(bool isResettable, TimeProvider ti
     /// <summary>Completes when <see cref="InstanceStatus.HasSettled"/> becomes true.</summary>
     public Task Settled => _settled.Task;
 
-    private TimeSpan Now => time.GetElapsedTime(0);
+    public TimeSpan Now => time.GetElapsedTime(0);
 
     /// <inheritdoc cref="InstanceLifecycle.OnFailure"/>
     public void Report(InstanceFailure failure) => Apply((machine, _) => machine.OnFailure(failure));

@@ -1,6 +1,7 @@
 using System.Net;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances.Streams;
+using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Instances;
 
@@ -8,16 +9,13 @@ namespace Coordinator.Server.Instances;
 /// <param name="Bootstrapped">Completes with the cluster id when it is known.</param>
 /// <param name="Address">The address for other instances, or null if they communicate through the database.</param>
 /// <param name="Ending">Canceled before the host stops.</param>
-internal sealed record RunningSiloHost(SiloHost Host, Task<Guid> Bootstrapped, IPAddress? Address, CancellationToken Ending)
+internal sealed record RunningSiloHost(SiloHost Host, Task<Guid> Bootstrapped, HttpInterfaceOptions Interfaces, IPAddress? Address, CancellationToken Ending)
 {
-    /// <summary>The route to the primary instance, or null if the instances communicate through the database.</summary>
+    /// <summary>The route to the primary instance, or null if the host opens no streams.</summary>
     public PrimaryStreamConnector? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryStreamConnector>();
 
     public bool IsReady => Bootstrapped.IsCompletedSuccessfully && (Host.IsReady || Route is { IsOverridden: true });
 
     /// <summary>Whether a group reports that its database has failed. A route to the primary can still exist.</summary>
     public bool HasDatabaseOutage => !Host.IsReady && Host.Groups.Any(group => !group.IsReady && group.FindOutage() is not null);
-
-    /// <summary>The reason why the database recently rejected a connection of the peer, or null.</summary>
-    public string? RecentRejection => Host.DatabaseHealth?.RecentRejection;
 }

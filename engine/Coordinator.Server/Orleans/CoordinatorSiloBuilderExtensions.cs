@@ -47,7 +47,7 @@ public static class CoordinatorSiloBuilderExtensions
     internal static ISiloBuilder AddToApplication(ISiloBuilder builder, bool bypassesFilters)
     {
         SharedClientOptionsResolver.AddTo(builder.Services);
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretPrefixLifecycle>();
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GroupMaintenanceLifecycle>();
         if (bypassesFilters)
         {
             TransportCallFilterBypass.BypassFilters(builder.Services);
@@ -67,7 +67,6 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<SiloStoppingSignal>());
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, EncryptionKeyIdInitializer>();
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, AbandonedSessionExpirerRunner>();
         builder.Services.AddSingleton<IGrainGateway, GatewayForGrainCallers>();
         return builder.AddOrleansGroup(tables, membership);
     }

@@ -131,13 +131,6 @@ internal sealed class SiloTlsCertificateManager : IAsyncDisposable
         }
     }
 
-    /// <summary>Stops renewing the registration, because no silo will use the keys for new connections.</summary>
-    public async Task StopRenewingAsync()
-    {
-        await _stopping.CancelAsync();
-        await _renewing;
-    }
-
     public void Use(SiloConnectionOptions connections)
     {
         TlsOptions tls = new()
@@ -230,7 +223,8 @@ internal sealed class SiloTlsCertificateManager : IAsyncDisposable
     /// </summary>
     public async ValueTask DisposeAsync()
     {
-        await StopRenewingAsync();
+        await _stopping.CancelAsync();
+        await _renewing;
         try
         {
             byte[] hash = HashOf(_own);

@@ -27,10 +27,10 @@ internal sealed class AbandonedSessionExpirer : IAsyncDisposable
     private readonly Task _running;
 
     /// <summary>Starts watching for exits as soon as the cluster ID is known.</summary>
-    public AbandonedSessionExpirer(IReadOnlyList<GroupGateway> gateways, Task<Guid> clusterId, ILoggerFactory loggers)
+    public AbandonedSessionExpirer(IReadOnlyList<GroupGateway> gateways, Task<Guid> clusterId, ILogger log)
     {
         _gateways = gateways;
-        _log = loggers.CreateLogger("Coordinator");
+        _log = log;
         _running = LivenessFolder.Shared is { } folder ? Task.Run(() => RunAsync(folder, clusterId, _stopping.Token)) : Task.CompletedTask;
     }
 

@@ -254,9 +254,11 @@ public sealed class SiloWarningMonitorTests : IDisposable
 
         public override bool IsReady => true;
 
-        protected override IReadOnlyList<GroupGateway> Gateways => [group];
+        public override IReadOnlyList<GroupGateway> Groups => [group];
 
-        protected override Welcome? Welcome => null;
+        public override Task<Guid> Bootstrapped => Task.FromResult(Guid.Empty);
+
+        protected override string SiloId => "a";
 
         public override void Notify(SiloReport report) => Reported = report;
 

@@ -43,10 +43,10 @@ internal sealed class InstanceStreamServer(
     private SiloPortMultiplexer? _port;
 
     /// <summary>Makes a silo serve streams, and registers its <see cref="PrimaryStreamConnector"/>.</summary>
-    public static void AddTo(ISiloBuilder silo, SiloTlsCertificateManager keys, HttpInterfaceOptions options, ILogger log)
+    public static void AddTo(ISiloBuilder silo, InstanceLifecycleDriver lifecycle, SiloTlsCertificateManager keys, HttpInterfaceOptions options, ILogger log)
     {
         silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<InstanceStreamServer>(services, keys, options, log));
-        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryStreamConnector>(services, keys));
+        silo.Services.AddSingleton(services => ActivatorUtilities.CreateInstance<PrimaryStreamConnector>(services, lifecycle, keys));
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, FallbackPrimaryLocator>();
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<InstanceStreamServer>());
         // Orleans registers the listeners of the silo port and the gateway port under internal keys. An instance has

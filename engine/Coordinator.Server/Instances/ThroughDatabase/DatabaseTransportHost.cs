@@ -1,5 +1,4 @@
 using Coordinator.Client.Liveness;
-using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
@@ -26,7 +25,6 @@ internal sealed class DatabaseTransportHost : SiloHost
     private readonly PrimaryHeartbeatMonitor _heartbeats;
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly AbandonedSessionExpirer _abandoned;
     private readonly Task _stopped;
     private readonly Task _running;
 
@@ -40,16 +38,14 @@ internal sealed class DatabaseTransportHost : SiloHost
         (_database, _isClusterLost, _lifecycle) = (database, isClusterLost, lifecycle);
         _router = new InstanceRequestRouter(options, e => _failed.TrySetException(e), loggers);
         _heartbeats = new PrimaryHeartbeatMonitor(heartbeatTimeout, () => _router.Peers is { IsSuspended: true });
-        _abandoned = new AbandonedSessionExpirer(_router.Gateways, Bootstrapped, loggers);
         _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
         lifecycle.Apply((machine, now) => machine.OnHostStarted(now));
         _running = SingleThreadContext.RunAsync("Coordinator instance", RunAsync);
     }
 
-    /// <summary>Completes with the cluster id when it is known.</summary>
-    public Task<Guid> Bootstrapped => _router.Bootstrapped;
+    public override Task<Guid> Bootstrapped => _router.Bootstrapped;
 
-    public override bool IsReady => Bootstrapped.IsCompletedSuccessfully && Gateways.All(gateway => gateway.IsReady);
+    public override bool IsReady => Bootstrapped.IsCompletedSuccessfully && Groups.All(gateway => gateway.IsReady);
 
     /// <summary>
     /// Faults when the host fails, and completes when the instances switch back to direct connections.
@@ -58,15 +54,13 @@ internal sealed class DatabaseTransportHost : SiloHost
 
     public override DatabaseHealth? DatabaseHealth => _router.Peers?.Groups.Database;
 
-    protected override IReadOnlyList<GroupGateway> Gateways => _router.Gateways;
+    public override IReadOnlyList<GroupGateway> Groups => _router.Gateways;
 
-    protected override Welcome? Welcome =>
-        Bootstrapped.IsCompletedSuccessfully ? new Welcome { ClusterId = Bootstrapped.Result.ToString(), SiloId = _router.Name } : null;
+    protected override string SiloId => _router.Name;
 
     public override async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
-        await _abandoned.DisposeAsync();
         await _running;
         await _router.DisposeAsync();
         _stopping.Dispose();

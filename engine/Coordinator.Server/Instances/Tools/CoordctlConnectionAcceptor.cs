@@ -1,5 +1,4 @@
 using Coordinator.Peers.Storage;
-using Coordinator.Silo.Http;
 using Npgsql;
 
 namespace Coordinator.Server.Instances;
@@ -39,7 +38,7 @@ internal static class CoordctlConnectionAcceptor
         socket.ReceiveAsync(new byte[1], cancellationToken).AsTask();
 
     /// <summary>Accepts invitations until the host stops.</summary>
-    public static async Task AcceptAsync(InstanceDatabase database, RunningSiloHost running, HttpInterfaceOptions interfaces, ILogger log)
+    public static async Task AcceptAsync(InstanceDatabase database, RunningSiloHost running, ILogger log)
     {
         List<Task> conversations = [];
         while (!running.Ending.IsCancellationRequested)
@@ -53,7 +52,7 @@ internal static class CoordctlConnectionAcceptor
                 // Cancel only the wait, because canceling the command would close a connection that other commands
                 // need.
                 foreach (Guid tool in await database.UseAsync(TakeAsync, running.Ending).WaitAsync(running.Ending))
-                    conversations.Add(ServeAsync(database, tool, running, interfaces, log));
+                    conversations.Add(ServeAsync(database, tool, running, log));
             }
             catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is OperationCanceledException or InvalidOperationException)
             {
@@ -64,10 +63,10 @@ internal static class CoordctlConnectionAcceptor
     }
 
     /// <summary>Accepts invitations for a host that never queries <see cref="IsWaitingSql"/>.</summary>
-    public static async Task PollAsync(InstanceDatabase database, RunningSiloHost running, HttpInterfaceOptions interfaces, ILogger log)
+    public static async Task PollAsync(InstanceDatabase database, RunningSiloHost running, ILogger log)
     {
         await using ITimer polling = TimeProvider.System.CreateTimer(_ => database.Invitations.Raise(), null, PollInterval, PollInterval);
-        await AcceptAsync(database, running, interfaces, log);
+        await AcceptAsync(database, running, log);
     }
 
     private static async Task<HashSet<Guid>> TakeAsync(NpgsqlConnection connection)
@@ -80,7 +79,7 @@ internal static class CoordctlConnectionAcceptor
         return tools;
     }
 
-    private static async Task ServeAsync(InstanceDatabase database, Guid tool, RunningSiloHost running, HttpInterfaceOptions interfaces, ILogger log)
+    private static async Task ServeAsync(InstanceDatabase database, Guid tool, RunningSiloHost running, ILogger log)
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(running.Ending);
         ending.CancelAfter(MaxConversation);
@@ -92,7 +91,7 @@ internal static class CoordctlConnectionAcceptor
             using MessageTableSocket socket = table.Connect(tool);
             await socket.SendAsync((byte[])[1], ending.Token);
             InstanceLogMessages.ServesTool(log);
-            await InProcessConnection.ServeAsync(socket, running.Host.Groups, interfaces, await running.Bootstrapped, log, ending.Token);
+            await InProcessConnection.ServeAsync(socket, running.Host.Groups, running.Interfaces, await running.Bootstrapped, log, ending.Token);
         }
         catch (Exception e)
         {

@@ -112,17 +112,11 @@ internal sealed class InstanceExitReporter(InstanceRolloutDriver follower, InApp
     private async Task ReportAgainAsync(TimeSpan timeout)
     {
         using CancellationTokenSource limit = new(timeout);
-        bool isDropped = false;
         try
         {
             if (own is not null)
             {
-                // Joining ends without a report if the instances switch their connection mode in the meantime.
-                while (!isDropped)
-                {
-                    limit.Token.ThrowIfCancellationRequested();
-                    await own.JoinBriefly(SendAsync, limit.Token).ConfigureAwait(false);
-                }
+                await own.JoinBriefly(SendAsync, limit.Token).ConfigureAwait(false);
                 return;
             }
             using CoordinatorClient client = connect();
@@ -138,7 +132,7 @@ internal sealed class InstanceExitReporter(InstanceRolloutDriver follower, InApp
         // with a later report, and this instance might be the only one that reports.
         async Task SendAsync(CoordinatorClient client)
         {
-            while (!(isDropped = await TryDropAsync(client.Configuration, limit.Token).ConfigureAwait(false)))
+            while (!await TryDropAsync(client.Configuration, limit.Token).ConfigureAwait(false))
                 await Task.Delay(RetryDelay, limit.Token).ConfigureAwait(false);
         }
     }

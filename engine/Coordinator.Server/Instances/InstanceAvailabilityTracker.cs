@@ -4,21 +4,22 @@ using Coordinator.Contracts;
 using Coordinator.Peers;
 using Coordinator.Replica.Instances;
 using Coordinator.Replica.State;
-using Coordinator.Server.Instances;
 using Coordinator.Server.Instances.Streams;
-using Microsoft.Extensions.Logging;
 
-namespace Coordinator.InApplication;
+namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Passes the readiness of the running host to the <see cref="InstanceLifecycle"/>, and shows the resulting status to
-/// the client. The database is not probed while the instance is ready.
+/// Passes the readiness of the running host to the <see cref="InstanceLifecycle"/>, and gives the application that host
+/// and the resulting status. The database is not probed while the instance is ready.
 /// </summary>
 internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecycle, ILogger log) : ILocalServer
 {
-    private volatile RunningSiloHost? _running;
-    private volatile PrimaryStreamConnector? _lastRoute;
+    private volatile TaskCompletionSource _nextStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile RunningSiloHost? _latest;
     private int? _level;
+
+    /// <summary>The running host, or null if none is running or the host is about to stop.</summary>
+    public RunningSiloHost? Running => _latest is { Ending.IsCancellationRequested: false } running ? running : null;
 
     public bool IsResettable => lifecycle.IsResettable;
 
@@ -32,18 +33,31 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
 
     public bool IsProblemPermanent => lifecycle.Status.IsProblemPermanent;
 
-    public string? GracePeriod => _running?.Host.GetGracePeriodEnds() is var (locks, leases) ? GracePeriodText.Of(locks, leases) : null;
+    public string? GracePeriod => Running?.Host.GetGracePeriodEnds() is var (locks, leases) ? GracePeriodText.Of(locks, leases) : null;
 
-    public string? Route => _running is { Route: null } ? "" : Connector?.Endpoint;
+    public string? Route => Running is { Route: null } ? "" : RefreshRoute().Route;
 
-    public bool IsForwardingStalled => Connector is { IsOverridden: true } or { HasSurvivor: true };
-
-    /// <summary>The connector of the running silo, or of the dead silo that is being replaced, or null.</summary>
-    private PrimaryStreamConnector? Connector => _running is { } running ? running.Route : _lastRoute is { HasSurvivor: true } dead ? dead : null;
+    public bool IsForwardingStalled => RefreshRoute().IsForwardingStalled;
 
     /// <inheritdoc cref="Client.CoordinatorClientOptions.OpenRoute"/>
     public IMessageSocket? OpenRoute(Uri uri, TimeSpan maxStall, Action stalled, CancellationToken aborted) => uri.Host != PrimaryStreamConnector.Host ? null
-        : (Connector ?? throw new IOException("This instance has no direct connections to other instances.")).Open(maxStall, stalled, aborted);
+        : (_latest?.Route ?? throw new IOException("This instance has no direct connections to other instances.")).Open(maxStall, stalled, aborted);
+
+    /// <summary>Waits for a running host, and opens an in-memory client connection to it.</summary>
+    public async Task<IMessageChannel> OpenSocketAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            // Read the signal before the host, so that a concurrent start cannot be missed.
+            Task nextStarted = _nextStarted.Task;
+            if (Running is { } running)
+            {
+                Guid clusterId = await running.Bootstrapped.WaitAsync(cancellationToken);
+                return InProcessConnection.Open(running.Host.Groups, running.Interfaces, clusterId, log, running.Ending);
+            }
+            await nextStarted.WaitAsync(cancellationToken);
+        }
+    }
 
     /// <summary>Delays the application's startup until the instance has settled, but only for a limited time.</summary>
     public async Task WaitForStartAsync(CancellationToken cancellationToken)
@@ -61,10 +75,10 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
     /// <summary>Follows the readiness of a host until the host must stop.</summary>
     public async Task FollowAsync(RunningSiloHost running, InstanceDatabase database)
     {
-        if (_lastRoute is not null)
-            running.Route?.Adopt(_lastRoute);
-        (_running, _lastRoute) = (running, running.Route);
+        running.Route?.Start(_latest?.Route);
         lifecycle.Apply((machine, now) => machine.OnHostStarted(now));
+        (TaskCompletionSource started, _latest, _nextStarted) = (_nextStarted, running, new(TaskCreationOptions.RunContinuationsAsynchronously));
+        started.SetResult();
         try
         {
             while (true)
@@ -75,7 +89,7 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
         }
         catch (OperationCanceledException) when (running.Ending.IsCancellationRequested)
         {
-            _running = null;
+            // The host stops.
         }
         finally
         {
@@ -85,20 +99,25 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
 
     private static async Task<InstanceFailure?> FindFailureAsync(RunningSiloHost running, InstanceDatabase database) =>
         await database.FindFaultAsync(running.Ending) is { } fault ? new(fault, InstanceFailureKind.DatabaseUnavailable)
-        : running.RecentRejection is { } rejection ? new(rejection, InstanceFailureKind.ConnectionRejected)
+        : running.Host.DatabaseHealth?.RecentRejection is { } rejection ? new(rejection, InstanceFailureKind.ConnectionRejected)
         : running.Host.DatabaseHealth is { Refusals: [_, ..] unmet }
             ? new($"The PostgreSQL server does not meet the requirements: {string.Join("; ", unmet)}.", InstanceFailureKind.DatabaseRejected)
         : running.Host.StartProblem is { } problem ? new(problem, InstanceFailureKind.Other)
         : null;
 
+    private InstanceStatus RefreshRoute()
+    {
+        Running?.Route?.Refresh();
+        return lifecycle.Status;
+    }
+
     private async Task CheckAsync(RunningSiloHost running, InstanceDatabase database)
     {
         bool isReady = running.IsReady && !running.HasDatabaseOutage;
-        if (running.Address is not null)
-        {
-            bool isPrimary = running.Host.Groups.Any(group => group.Leader() is not null);
-            lifecycle.Apply((machine, _) => machine.OnPlaced(isPrimary, isReady));
-        }
+        running.Route?.Refresh();
+        // An application's own silo opens no streams.
+        if (running is { Address: not null, Route: null })
+            lifecycle.Apply((machine, _) => machine.OnPlacement(new(running.Host.Groups.Any(group => group.Leader() is not null), isReady ? "" : null)));
         if (isReady)
         {
             LogFirstReadiness(running);

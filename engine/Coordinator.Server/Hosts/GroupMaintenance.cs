@@ -1,0 +1,21 @@
+using Coordinator.Grains;
+using Coordinator.Server.Access;
+using Coordinator.Server.Sessions;
+using Coordinator.Silo.Http;
+
+namespace Coordinator.Server.Hosts;
+
+/// <summary>The background work that every process performs for the groups of its host, whatever that host is.</summary>
+/// <param name="sessionLog">Receives the messages about expired sessions.</param>
+internal sealed class GroupMaintenance(
+    IReadOnlyList<GroupGateway> groups, Task<Guid> clusterId, HttpInterfaceOptions options, ILogger log, ILogger? sessionLog = null) : IAsyncDisposable
+{
+    private readonly AbandonedSessionExpirer _sessions = new(groups, clusterId, sessionLog ?? log);
+    private readonly SecretPrefixRecorder _secrets = new(groups, clusterId, options, log);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _sessions.DisposeAsync();
+        await _secrets.DisposeAsync();
+    }
+}

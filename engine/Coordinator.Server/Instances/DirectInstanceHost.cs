@@ -1,0 +1,108 @@
+using System.Net;
+using System.Security.Cryptography;
+using Coordinator.InApplication;
+using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.Failover;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Instances.Streams;
+using Coordinator.Server.Orleans;
+using Orleans.Configuration;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>Composes the Orleans host of an application instance that connects directly to the other instances.</summary>
+/// <param name="ending">The source that stops the host. This class cancels it when the mode changes, and disposes it.</param>
+internal sealed class DirectInstanceHost(
+    InstanceOptions options, InstanceDatabase database, ConnectionSource tables, InstanceLifecycleDriver lifecycle, ILogger log, CancellationTokenSource ending)
+    : IAsyncDisposable
+{
+    /// <summary>The first port to try. It differs from Orleans' default, which the application's own silo might need.</summary>
+    private const int FirstPort = 17_400;
+
+    private DataFolder? _folder;
+    private SiloTlsCertificateManager? _keys;
+    private DirectConnectionModeMonitor? _monitor;
+    private Task _monitoring = Task.CompletedTask;
+    private OrleansHost? _host;
+
+    /// <summary>Whether the instances have switched to communication through the database.</summary>
+    public bool HasSwitched => _monitor is { Switched.IsCompleted: true };
+
+    /// <param name="silo">The options, whose folder all instances of this machine share.</param>
+    /// <param name="admittedAt">The time since which this instance has reached the database.</param>
+    /// <param name="lost">Canceled when the database has lost the cluster.</param>
+    public async Task<(OrleansHost Host, IPAddress Address)> StartAsync(
+        ServerOptions silo, TimeSpan heartbeatTimeout, TimeSpan admittedAt, Func<bool> isReady, ILoggerFactory loggers, CancellationToken lost)
+    {
+        _folder = silo.DataFolder is null ? null : DataFolder.OpenAdditional(silo.DataFolder).Folder;
+        TimeSpan openedAt = lifecycle.Now;
+        SiloTlsCertificateManager keys = _keys = await OpenKeysAsync();
+        // This write can stall like the registration.
+        admittedAt = lifecycle.Now - openedAt > FailoverTimeouts.Read ? lifecycle.Now : admittedAt;
+        IPAddress address = options.Address ?? await InstanceAddressResolver.TowardsAsync(database.ConnectionString, ending.Token);
+        DirectConnectionModeMonitor monitor = _monitor = new(tables, keys, address, isReady, lifecycle.Report, log);
+        OrleansHostOptions orleans = new()
+        {
+            Address = address,
+            SiloPort = ChoosePort(),
+            Login = database.Login,
+            Tables = tables,
+            Configure = builder =>
+            {
+                InstanceHeartbeatExchanger.AddTo(builder, heartbeatTimeout, admittedAt, tables, monitor.ReportSwitch, database.Invitations, log);
+                builder.Services.PostConfigure<EndpointOptions>(endpoints => monitor.OwnEndpoint = new IPEndPoint(address, endpoints.SiloPort));
+                OrleansFootprintTuning.Configure(builder);
+                InstanceStreamServer.AddTo(builder, lifecycle, keys, silo.Interfaces, log);
+            },
+            HeartbeatTimeout = heartbeatTimeout,
+            DatabaseLost = lost,
+            Secure = keys.Use,
+            FirstPort = FirstPort,
+            HasGateway = false,
+            ListensEverywhere = options.Address is not null,
+        };
+        _monitoring = monitor.RunAsync(ending);
+        _host = await OrleansHost.StartAsync(
+            database.ConnectionString, silo with { DataFolder = _folder?.Path }, orleans, url: null, restore: null, _ => { }, loggers, ending.Token);
+        return (_host, address);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        using (ending)
+        using (_folder)
+        await using (_keys)
+        await using (_host)
+        {
+            await ending.CancelAsync();
+            await _monitoring;
+        }
+        // After a switch, only this host has used that connection.
+        tables.Clear();
+    }
+
+    private async Task<SiloTlsCertificateManager> OpenKeysAsync()
+    {
+        try
+        {
+            return await SiloTlsCertificateManager.OpenAsync(tables, lifecycle.Time, ending.Token);
+        }
+        catch (CryptographicException e)
+        {
+            throw new InvalidOperationException(
+                $"The TLS key for direct connections could not be created: {e.Message.TrimEnd('.')}. On IIS or App Service, load the user profile. "
+                + "Alternatively, call UseConnections on the options to select ThroughDatabase, which needs no key.", e);
+        }
+    }
+
+    private int ChoosePort()
+    {
+        if (options.Port == 0 || ListenAddressParser.IsFree(new IPEndPoint(IPAddress.Any, options.Port)))
+            return options.Port;
+        if (!options.IsPortFromConfiguration)
+            throw new InvalidOperationException($"Port {options.Port} is already in use on this machine. Each instance on a machine needs its own port.");
+        InstanceLogMessages.SettingIgnored(log, $"Coordinator:Port is {options.Port}, but that port is in use. This instance selects a free port.");
+        return 0;
+    }
+}
