@@ -18,7 +18,7 @@ public sealed class FailoverJitWarmUpTests
     [Trait("Category", "Slow")]
     public void The_warm_up_rehearses_a_takeover_and_reaches_activation_loading_and_writing()
     {
-        IReadOnlySet<MethodBase> compiled = FailoverJitWarmUp.Run();
+        IReadOnlySet<MethodBase> compiled = FailoverJitWarmUp.Run(canContinue: () => true);
 
         Assert.All(
             [
@@ -32,7 +32,7 @@ public sealed class FailoverJitWarmUpTests
     [Fact]
     public void A_precompiled_method_is_not_run_and_its_first_call_compiles_nothing()
     {
-        new JitPrecompiler(type => type == typeof(Sample)).Compile(typeof(Sample), nameof(Sample.Run));
+        new JitPrecompiler(type => type == typeof(Sample), canContinue: () => true).Compile(typeof(Sample), nameof(Sample.Run));
         Assert.Equal(0, Sample.Calls);
 
         long before = JitInfo.GetCompiledMethodCount(currentThread: true);
@@ -40,6 +40,18 @@ public sealed class FailoverJitWarmUpTests
         long compiled = JitInfo.GetCompiledMethodCount(currentThread: true) - before;
 
         Assert.Equal((1, 0), (Sample.Calls, compiled));
+    }
+
+    [Fact]
+    public void The_precompiler_stops_between_two_methods()
+    {
+        int steps = 0;
+        JitPrecompiler compiler = new(isFollowed: _ => true, canContinue: () => ++steps <= 1);
+
+        compiler.Compile(typeof(RaftPeerGrain), nameof(RaftPeerGrain.OnActivateAsync));
+
+        Assert.Equal(2, steps);
+        Assert.DoesNotContain(compiler.Found, method => method.DeclaringType == typeof(PeerLoader));
     }
 
     private static class Sample

@@ -86,11 +86,11 @@ internal sealed class InApplicationSiloHost(
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>Prepares for a takeover, unless this instance already runs the primary instance's code.</summary>
+    /// <summary>Prepares for a takeover.</summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
-        if (!_stopping.IsCancellationRequested && availability.Running?.Host.Groups.Any(group => group.Leader() is not null) != true)
-            FailoverJitWarmUp.Start(new ExceptionSafeLogger(_log));
+        if (!_stopping.IsCancellationRequested)
+            FailoverJitWarmUp.Start(lifecycle, new ExceptionSafeLogger(_log));
         return Task.CompletedTask;
     }
 

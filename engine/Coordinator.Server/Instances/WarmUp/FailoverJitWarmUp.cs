@@ -4,6 +4,7 @@ using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
+using Coordinator.Replica.Instances;
 using Coordinator.Server.Hosts;
 using Npgsql;
 
@@ -14,7 +15,8 @@ namespace Coordinator.Server.Instances.WarmUp;
 /// compiling it during the first takeover can take so long on a busy machine that healthy sessions expire.
 /// </summary>
 /// <remarks>
-/// Invariants: nothing waits for the warm-up. It uses no table, and it logs only its own failure.
+/// Invariants: nothing waits for the warm-up. It uses no table, and it logs only its own failure. It runs only while the
+/// instance follows a primary, because it would otherwise take half of a small CPU quota from a start or a takeover.
 /// </remarks>
 internal static class FailoverJitWarmUp
 {
@@ -26,19 +28,22 @@ internal static class FailoverJitWarmUp
     private static int _isStarted;
 
     /// <summary>Starts the warm-up on a background thread, unless it has been started before.</summary>
-    public static void Start(ILogger log)
+    public static void Start(InstanceLifecycleDriver lifecycle, ILogger log)
     {
         if (Interlocked.Exchange(ref _isStarted, 1) == 0)
-            new Thread(() => Run(log)) { IsBackground = true, Name = "Coordinator warm-up" }.UnsafeStart();
+            new Thread(() => Run(lifecycle, log)) { IsBackground = true, Name = "Coordinator warm-up" }.UnsafeStart();
     }
 
     /// <summary>Runs the warm-up on the calling thread.</summary>
+    /// <param name="canContinue">Called between steps. It can block, and returns false to end the warm-up.</param>
     /// <returns>The methods that were compiled without being run.</returns>
-    internal static IReadOnlySet<MethodBase> Run()
+    internal static IReadOnlySet<MethodBase> Run(Func<bool> canContinue)
     {
+        JitPrecompiler compiler = new(IsFollowed, canContinue);
+        if (!canContinue())
+            return compiler.Found;
         ReplicaJitWarmUp.Run(
             new ServerOptions { DataFolder = "", DurabilityMarker = new(), Interfaces = new(), Peers = 1, IsApplicationInstance = true }.Replica);
-        JitPrecompiler compiler = new(IsFollowed);
         compiler.Compile(typeof(SiloPoller), nameof(SiloPoller.CheckExitAsync));
         compiler.Compile(typeof(PeerPlacementDirector), nameof(PeerPlacementDirector.OnAddActivation));
         compiler.Compile(typeof(RaftPeerGrain), nameof(RaftPeerGrain.OnActivateAsync));
@@ -90,11 +95,18 @@ internal static class FailoverJitWarmUp
     private static bool IsFollowed(Type type) =>
         (type.Assembly == typeof(PeerDatabase).Assembly || type.Assembly == typeof(HostedPeer).Assembly) && !Unused.Contains(type);
 
-    private static void Run(ILogger log)
+    private static bool WaitUntilFollowing(InstanceLifecycleDriver lifecycle)
+    {
+        while (lifecycle.Status.State is not (InstanceState.Following or InstanceState.Primary or InstanceState.Stopped))
+            Thread.Sleep(InstanceLifecycle.RetryDelay);
+        return lifecycle.Status.State == InstanceState.Following;
+    }
+
+    private static void Run(InstanceLifecycleDriver lifecycle, ILogger log)
     {
         try
         {
-            Run();
+            Run(() => WaitUntilFollowing(lifecycle));
         }
         // An unhandled exception would end the application's process.
         catch (Exception e)

@@ -11,7 +11,8 @@ namespace Coordinator.Server.Instances.WarmUp;
 /// It does not follow virtual calls to their overrides.
 /// </remarks>
 /// <param name="isFollowed">Returns whether calls to a type are followed.</param>
-internal sealed class JitPrecompiler(Func<Type, bool> isFollowed)
+/// <param name="canContinue">Called before each method, and returns false to compile no further method.</param>
+internal sealed class JitPrecompiler(Func<Type, bool> isFollowed, Func<bool> canContinue)
 {
     private const BindingFlags Declared =
         BindingFlags.DeclaredOnly | BindingFlags.Instance | BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic;
@@ -29,7 +30,7 @@ internal sealed class JitPrecompiler(Func<Type, bool> isFollowed)
     public void Compile(Type type, string name)
     {
         Add(type.GetMember(name, Declared).Cast<MethodBase>());
-        while (_pending.TryDequeue(out MethodBase? method))
+        while (canContinue() && _pending.TryDequeue(out MethodBase? method))
             Compile(method);
     }
 
