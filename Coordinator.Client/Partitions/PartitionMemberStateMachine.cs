@@ -26,8 +26,15 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     private readonly Dictionary<string, (long Joined, PartitionMemberRecord Record)> _members = [];
     private readonly Dictionary<string, ConfigEntry> _entries = [];
     private readonly RemovedPartitionTracker _removed = new(settings.RemovalPeriod);
+
+    /// <summary>
+    /// The keys of the exiting members, and the time until which each postpones rebalancing. Such a member can be the
+    /// primary instance, and a partition that is moving when that instance stops has no owner until the takeover.
+    /// </summary>
+    private readonly Dictionary<string, TimeSpan> _exiting = [];
     private StoredPartitionPlan _plan = new(service);
-    private Dictionary<ulong, string>? _proposal;
+    private PartitionMemberRecord[] _byAge = [];
+    private HashSet<ulong> _removedIds = [];
     private PartitionSet? _known;
 
     /// <summary>The names in this member's key, or null if the next write must replace that key.</summary>
@@ -35,24 +42,30 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     private int _rank;
     private bool _isLoaded, _isChanged, _isRecordStale, _isWriting, _isSettled;
     private bool _isStopping, _isExiting, _mightBeListed, _hasTriedToLeave, _isOutOfTime;
-    private TimeSpan _settlesAt, _proposedAt, _memberWriteAt, _planWriteAt;
+    private TimeSpan _settlesAt, _memberWriteAt, _planWriteAt;
 
     /// <summary>Until this time, partitions still await their first start, so one step is not limited.</summary>
     private TimeSpan _coldStartEndsAt;
     private int _unplanned;
     private TimeSpan? _unassignedSince, _nextStepAt;
 
+    /// <summary>The time since which the stored plan might be outdated, or null after a check.</summary>
+    private TimeSpan? _uncheckedSince;
+
     public PartitionOwnershipStateMachine Owner { get; } = new(settings);
 
     public bool IsStopped => _isStopping && !MustLeave && !_isWriting && Owner.IsEmpty;
 
-    /// <summary>Whether the member has deleted its key, but the key with its changed names remains.</summary>
+    /// <summary>Whether the member has left, but the key with its changed names remains.</summary>
     public bool HasLeftChanges => _hasTriedToLeave && !_mightBeListed && _entries.ContainsKey(ChangesKey);
 
     public string ChangesKey => _key + PartitionedServiceKeyNames.ChangesSuffix;
 
     // The other members assign partitions to a key that outlives its member, so a failed deletion is retried.
     private bool MustLeave => _mightBeListed && !(_isExiting && _hasTriedToLeave);
+
+    // The host allows the handover two thirds of its shutdown timeout.
+    private TimeSpan MaxExit => settings.HandoverTimeout * 1.5;
 
     private bool AllReadChanges => _members.Values.All(member => member.Record.ReadsChanges);
 
@@ -77,6 +90,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     {
         _members.Clear();
         _entries.Clear();
+        _exiting.Clear();
         (_plan, _isLoaded, _isChanged) = (new StoredPartitionPlan(service), true, true);
         RewriteRecord();
         foreach (ConfigEntry entry in entries)
@@ -92,7 +106,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         Dictionary<ulong, string> before = _plan.Owners;
         if (_plan.TryApply(key, entry))
         {
-            (_proposal, _planWriteAt) = (null, now);
+            (_uncheckedSince, _planWriteAt) = (null, now);
             int moved = _plan.Owners.Count(one => before.GetValueOrDefault(one.Key) != one.Value);
             if (moved >= MovesPerStep && moved == _plan.Owners.Count)
                 _coldStartEndsAt = now + (RebalancingInterval * _plan.Owners.CountBy(one => one.Value).Max(share => share.Value) / MovesPerStep);
@@ -116,7 +130,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         _isWriting = false;
         if (write is PartitionMemberAction.WriteMember && !hasSucceeded)
             RewriteRecord();
-        _mightBeListed &= !(hasSucceeded && write is PartitionMemberAction.WriteMember { Value: null });
+        _mightBeListed &= !(hasSucceeded && _hasTriedToLeave);
     }
 
     /// <summary>Leaves the service, so that the other members wait for the locks while the work stops.</summary>
@@ -139,11 +153,16 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         if (!_isStopping && _isLoaded && _known is { } known)
         {
             if (!_isSettled && IsDue(_settlesAt, now))
-                _isSettled = _isChanged = true;
+                (_isSettled, _uncheckedSince) = (true, now);
             if (_nextStepAt is { } stepAt && IsDue(stepAt, now))
-                (_nextStepAt, _isChanged) = (null, true);
+                (_nextStepAt, _uncheckedSince) = (null, now);
+            if (_exiting.Count > 0 && IsDue(_exiting.Values.Max(), now))
+            {
+                _exiting.Clear();
+                _uncheckedSince = now;
+            }
             if (_isChanged || _removed.NextDue <= now)
-                Replan(known, now);
+                FollowPlan(known, now);
             NextDue = _removed.NextDue < NextDue ? _removed.NextDue : NextDue;
         }
         // Work that is disabled stops immediately, and so does work that no other member could take.
@@ -176,16 +195,20 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         bool isMember = _members.TryGetValue(key, out (long Joined, PartitionMemberRecord Record) current);
         if (isMember ? !wasMember && !current.Record.ReadsChanges : key == _key)
             RewriteRecord();
-        // Failures and recoveries also wait for the settling period, because a shared cause affects all members.
-        if (wasMember != isMember || (isMember && _isSettled && !current.Record.Failing.SetEquals(former.Record.Failing)))
+        bool hasExited = entry is null && _exiting.Remove(key);
+        if (!isMember && entry is not null && PartitionRecordCodec.IsExit(entry))
+            _exiting.TryAdd(key, now + MaxExit);
+        // Failures and recoveries also wait for the settling period, because a shared cause affects all members. After
+        // an exit, the period covers the moment between the end of the session and the stop of the instance.
+        if (wasMember != isMember || hasExited || (isMember && _isSettled && !current.Record.Failing.SetEquals(former.Record.Failing)))
             (_settlesAt, _isSettled) = (now + settings.SettlingPeriod, false);
     }
 
-    private void Replan(PartitionSet known, TimeSpan now)
+    private void FollowPlan(PartitionSet known, TimeSpan now)
     {
         _isChanged = false;
         Dictionary<ulong, string> plan = _plan.Owners;
-        PartitionMemberRecord[] members = [.. _members.Values.OrderBy(member => member.Joined).Select(member => member.Record)];
+        PartitionMemberRecord[] members = _byAge = [.. _members.Values.OrderBy(member => member.Joined).Select(member => member.Record)];
         Dictionary<string, PartitionMemberRecord> live = members.ToDictionary(member => member.Id);
         Owner.Observe(Array.FindAll(members, member => member.Id != id));
         _rank = Array.FindIndex(members, member => member.Id == id);
@@ -193,12 +216,24 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         // Without a plan, each partition stays where it is, so that deleting the plan does not stop the work.
         Owner.Assign(known, [.. known.Names.Where((partition, i) =>
             plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : !_plan.Exists && Owner.Has(partition))]);
-        int maxMoves = now < _coldStartEndsAt ? int.MaxValue : _nextStepAt is null ? MovesPerStep : 0;
-        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, plan, _isSettled, _removed.Update(members, plan, now), maxMoves);
-        if (_proposal is null)
-            _proposedAt = now;
+        _removedIds = _removed.Update(members, plan, now);
+        _uncheckedSince = _rank < 0 ? null : _uncheckedSince ?? now;
+    }
+
+    /// <summary>Returns the write of a new plan, or null if the stored plan is current.</summary>
+    private PartitionMemberAction.WritePlan? Replan(TimeSpan now)
+    {
+        Dictionary<ulong, string> plan = _plan.Owners;
+        int maxMoves = now < _coldStartEndsAt ? int.MaxValue : _nextStepAt is null && _exiting.Count == 0 ? MovesPerStep : 0;
+        Dictionary<ulong, string> next = PartitionPlanner.Plan(_byAge, plan, _isSettled, _removedIds, maxMoves);
         bool isStored = next.Count == plan.Count && next.All(one => plan.GetValueOrDefault(one.Key) == one.Value) && (!_plan.HasChanges || AllReadChanges);
-        _proposal = _rank < 0 || isStored ? null : next;
+        if (isStored)
+        {
+            _uncheckedSince = null;
+            return null;
+        }
+        _planWriteAt = now + WriteDelay;
+        return _plan.WriteOf(next, AllReadChanges);
     }
 
     private PartitionMemberAction? NextWrite(TimeSpan now)
@@ -208,17 +243,15 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
             if (!MustLeave || (_hasTriedToLeave && !IsDue(_memberWriteAt, now)))
                 return null;
             (_hasTriedToLeave, _memberWriteAt) = (true, now + WriteDelay);
-            return new PartitionMemberAction.WriteMember(_key, null);
+            return new PartitionMemberAction.WriteMember(_key, _isExiting && MaxExit > TimeSpan.Zero ? PartitionRecordCodec.EncodeExit() : null);
         }
         if (_isRecordStale && _isLoaded && _known is not null && IsDue(_memberWriteAt, now))
         {
             (_isRecordStale, _mightBeListed, _memberWriteAt) = (false, true, now + WriteDelay);
             return WriteRecord(_known);
         }
-        if (_proposal is null || !IsDue(_proposedAt + (_rank * WriteDelay), now) || !IsDue(_planWriteAt, now))
-            return null;
-        _planWriteAt = now + WriteDelay;
-        return _plan.WriteOf(_proposal, AllReadChanges);
+        // Planning delays the starts of this member's partitions, so a member plans only in its turn to write.
+        return _rank >= 0 && _uncheckedSince is { } since && IsDue(since + (_rank * WriteDelay), now) && IsDue(_planWriteAt, now) ? Replan(now) : null;
     }
 
     private PartitionMemberAction.WriteMember WriteRecord(PartitionSet known)

@@ -8,6 +8,7 @@ internal static class PartitionRecordCodec
 {
     private const int MaxDecodedBytes = 4 * 1024 * 1024;
     private const int MinItemsPerChange = 20;
+    private const string ExitTag = "exit";
 
     public static byte[] Encode(PartitionMemberRecord member) => Write(writer =>
     {
@@ -20,6 +21,12 @@ internal static class PartitionRecordCodec
         WriteList(writer, [.. member.Blocked.Order()], writer.Write);
         writer.Write(member.ServiceIndex);
     });
+
+    /// <summary>Encodes the value that replaces the record of an exiting member until its session ends.</summary>
+    public static byte[] EncodeExit() => WriteMarked(writer => writer.Write(ExitTag));
+
+    /// <summary>Returns whether a key belongs to a member that has left and whose session has not ended yet.</summary>
+    public static bool IsExit(ConfigEntry entry) => entry.SessionId is not null && ReadMarked(entry.Value, reader => reader.ReadString()) == ExitTag;
 
     public static byte[] EncodeNames(IEnumerable<string> names) => WriteMarked(writer => WriteNames(writer, names));
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Coordinator.Client;
 using Coordinator.Client.Partitions;
 using Coordinator.Hosting;
 using Coordinator.Testing;
@@ -18,9 +19,9 @@ public sealed class PartitionHandoverTests
     {
         await using TestCluster cluster = new(new TestClusterOptions { InactivityTimeout = TimeSpan.FromMinutes(1) });
         using CancellationTokenSource stopOld = new(), stopNew = new();
-        Task old = RunAsync(cluster, 600, stopOld.Token);
+        Task old = RunAsync(cluster, cluster.CreateClient(), 600, stopOld.Token);
         await cluster.AdvanceAsync(6 * Second);
-        Task successor = RunAsync(cluster, 600, stopNew.Token);
+        Task successor = RunAsync(cluster, cluster.CreateClient(), 600, stopNew.Token);
         await cluster.AdvanceAsync(Second);
 
         await stopOld.CancelAsync();
@@ -38,13 +39,98 @@ public sealed class PartitionHandoverTests
     {
         await using TestCluster cluster = new();
         using CancellationTokenSource stop = new();
-        Task both = Task.WhenAll(RunAsync(cluster, 4, stop.Token), RunAsync(cluster, 4, stop.Token));
+        Task both = Task.WhenAll(RunAsync(cluster, cluster.CreateClient(), 4, stop.Token), RunAsync(cluster, cluster.CreateClient(), 4, stop.Token));
         await cluster.AdvanceAsync(6 * Second);
 
         await stop.CancelAsync();
         await cluster.AdvanceAsync(Second);
 
         await both.WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    // An exiting instance can be the primary instance, and a partition that moves as it stops would await the takeover.
+    [Theory]
+    [InlineData("exits", 5)]
+    [InlineData("is unresponsive", 16)]
+    [InlineData("hangs", 24)]
+    public async Task Rebalancing_waits_a_limited_time_for_an_instance_that_is_exiting(string instance, int seconds)
+    {
+        await using TestCluster cluster = new();
+        using CancellationTokenSource stop = new();
+        CoordinatorClient exiting = await HandOverAsync(cluster), reader = cluster.CreateClient();
+        Task owner = RunAsync(cluster, cluster.CreateClient("owner"), 4, stop.Token);
+        await cluster.AdvanceAsync(Second);
+        Task successor = RunAsync(cluster, cluster.CreateClient("successor"), 4, stop.Token);
+        await cluster.AdvanceAsync(6 * Second);
+
+        if (instance == "exits")
+            await exiting.DisposeAsync();
+        else if (instance == "is unresponsive")
+            cluster.Disconnect(exiting);
+        await cluster.AdvanceAsync(2 * Second);
+        Assert.Equal("owner:4 successor:0", await CountsAsync(reader));
+
+        await cluster.AdvanceAsync((seconds - 2) * Second);
+        Assert.Equal("owner:2 successor:2", await CountsAsync(reader));
+        await stop.CancelAsync();
+        await cluster.AdvanceAsync(Second);
+        await Task.WhenAll(owner, successor).WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    [Fact]
+    public async Task An_instance_that_is_exiting_does_not_delay_a_failover()
+    {
+        await using TestCluster cluster = new();
+        using CancellationTokenSource stop = new();
+        await HandOverAsync(cluster);
+        CoordinatorClient failing = cluster.CreateClient("failing"), survivor = cluster.CreateClient("survivor");
+        Task first = RunAsync(cluster, failing, 4, stop.Token);
+        await cluster.AdvanceAsync(Second);
+        Task second = RunAsync(cluster, survivor, 4, stop.Token);
+
+        cluster.Disconnect(failing);
+        await cluster.AdvanceAsync(13 * Second);
+
+        Assert.Equal("survivor:4", await CountsAsync(survivor));
+        cluster.Reconnect(failing);
+        await stop.CancelAsync();
+        await cluster.AdvanceAsync(6 * Second);
+        await Task.WhenAll(first, second).WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    // A successor starts no partition while it plans, although their previous owners have already stopped them.
+    [Fact]
+    public void A_younger_member_plans_only_after_the_older_members_have_missed_their_turn()
+    {
+        PartitionSet known = PartitionSet.OfCount(10_000);
+        PartitionMemberStateMachine machine = new("orders", "new", "new", new PartitionMemberSettings());
+        ConfigEntry plan = new()
+        {
+            Key = PartitionedServiceKeyNames.PlanOf("orders"),
+            Value = PartitionRecordCodec.Encode(known.Ids.ToDictionary(id => id, _ => "old")),
+            ModifyRevision = 3,
+        };
+        machine.SetPartitions(known);
+        machine.Load([Member("old", 1), Member("new", 2), plan], TimeSpan.Zero);
+        machine.Written(Assert.Single(machine.Advance(TimeSpan.Zero)), hasSucceeded: true);
+        Assert.Empty(machine.Advance(Second));
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        List<PartitionMemberAction> settled = machine.Advance(3 * Second);
+        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+
+        Assert.Empty(settled);
+        Assert.InRange(allocated, 0, known.Ids.Count * sizeof(ulong));
+        Assert.Equal(4 * Second, machine.NextDue);
+        Assert.IsType<PartitionMemberAction.WritePlan>(Assert.Single(machine.Advance(4 * Second)));
+
+        ConfigEntry Member(string id, long revision) => new()
+        {
+            Key = PartitionedServiceKeyNames.MembersOf("orders") + id,
+            Value = PartitionRecordCodec.Encode(new PartitionMemberRecord(id, id, int.MaxValue, known, new HashSet<ulong>())),
+            SessionId = revision,
+            CreateRevision = revision,
+        };
     }
 
     [Theory]
@@ -86,12 +172,27 @@ public sealed class PartitionHandoverTests
         Assert.Equal(stopsAt + 20, seconds);
     }
 
-    private Task RunAsync(TestCluster cluster, int count, CancellationToken exit)
+    private static async Task<string> CountsAsync(CoordinatorClient reader) =>
+        string.Join(' ', (await reader.Partitions.DescribeAsync("orders"))!.Members.Select(member => $"{member.Name}:{member.Owned}"));
+
+    /// <summary>Returns the client of an instance whose member has stopped, but whose session continues.</summary>
+    private async Task<CoordinatorClient> HandOverAsync(TestCluster cluster)
+    {
+        using CancellationTokenSource exit = new();
+        CoordinatorClient client = cluster.CreateClient("exiting");
+        Task run = RunAsync(cluster, client, 4, exit.Token);
+        await cluster.AdvanceAsync(Second);
+        await exit.CancelAsync();
+        await run.WaitAsync(TimeSpan.FromMinutes(1));
+        return client;
+    }
+
+    private Task RunAsync(TestCluster cluster, CoordinatorClient client, int count, CancellationToken exit)
     {
         PartitionStartPacer pacer = new();
         PartitionMember? member = null;
         member = new PartitionMember(
-            cluster.CreateClient(), "orders", new PartitionMemberSettings { HandoverTimeout = 20 * Second },
+            client, "orders", new PartitionMemberSettings { HandoverTimeout = 20 * Second },
             (partition, stopping) => pacer.RunAsync("orders", () => WorkAsync(partition.Name, stopping), () => 0, cluster.Time, stopping), _ => { });
         member.SetCount(count);
         return member.RunAsync(exit, exit);
