@@ -24,7 +24,8 @@ internal sealed class PartitionsAppProcess : IAsyncDisposable
         _process = Process.Start(new ProcessStartInfo(command[0], command[1..])
         {
             RedirectStandardOutput = true,
-            Environment = { ["TMPDIR"] = temporaryFolder },
+            // The idle CPU time excludes the JIT compiler's thread, whose time can be read only while it is alive.
+            Environment = { ["TMPDIR"] = temporaryFolder, ["DOTNET_TC_BackgroundWorkerTimeoutMs"] = "36EE80" },
         })!;
         Pid = _process.Id;
         _reading = Task.Factory.StartNew(Read, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
