@@ -196,7 +196,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         CoordctlResult confirmed = await new CoordctlRunner("").RunAsync("confirm-upgrade", "--database", ConnectionString);
 
         Assert.Equal((0, 0), (status.Code, confirmed.Code));
-        Assert.All([status.Output, confirmed.Error], text => Assert.Contains("ADD COLUMN generation", text, StringComparison.Ordinal));
+        Assert.All([status.Output, confirmed.Error], text => Assert.Contains("ADD COLUMN IF NOT EXISTS generation", text, StringComparison.Ordinal));
     }
 
     private static CoordinatorClient ClientOf(CoordctlDatabaseConnection connection)

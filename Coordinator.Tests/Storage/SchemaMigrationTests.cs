@@ -109,6 +109,7 @@ public sealed class SchemaMigrationTests(PostgresServer server) : StorageTest(se
     [Trait("Category", "Slow")]
     [InlineData("ALL TABLES", true)]
     [InlineData("TABLE coordinator.peer", true)]
+    [InlineData("TABLE coordinator.log", true)]
     [InlineData("TABLE orders", false)]
     public async Task A_pending_migration_of_a_published_table_is_reported(string published, bool warns)
     {
@@ -120,18 +121,43 @@ public sealed class SchemaMigrationTests(PostgresServer server) : StorageTest(se
         PeerDatabase restarted = await OpenAsync();
         await UntilAsync(() => Task.FromResult(restarted.Health.ClockOffset is not null), "the first health check");
 
-        Assert.Matches(warns ? @"\(green\).*subscriber, run .*ADD COLUMN generation" : "^$", restarted.Health.UpgradeWarning ?? "");
+        Assert.Matches(warns ? @"\(green\).*subscriber, run .*ADD COLUMN IF NOT EXISTS generation" : "^$", restarted.Health.UpgradeWarning ?? "");
     }
 
     [Fact]
-    public async Task A_subscriber_that_followed_the_warning_can_migrate_after_it_has_replaced_the_publisher()
+    public async Task The_warning_prepares_a_subscriber_for_every_step_and_that_subscriber_can_migrate_later()
     {
+        const string Columns =
+            """
+            SELECT string_agg(concat_ws(' ', relname, attname, format_type(atttypid, atttypmod), attnotnull), ', ' ORDER BY relname, attname)
+            FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0 WHERE relkind = 'r' AND relnamespace = 'coordinator'::regnamespace
+            """;
         await OpenAsync();
-        await ExecuteAsync(SchemaMigrations.Steps[BatchVersion].SubscriberChange!.Split('"')[1]);
+        // A step that needs no confirmation would run before an operator sees the warning.
+        Assert.All(SchemaMigrations.Steps.Skip(ReleasedVersion), step => Assert.True(step.Level > FeatureLevels.First));
+        for (int version = ReleasedVersion; version < SchemaMigrations.Version; version++)
+        {
+            foreach (string statement in PublishedMigrationDetector.GetSubscriberStatements(SchemaMigrations.Steps[version]))
+                await ExecuteAsync(statement);
+            string prepared = await QueryAsync<string>(Columns);
 
-        await TakeAllStepsAsync();
+            await SchemaMigrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Take(version + 1).Select(step => new SchemaMigrationStep(step.Sql))]);
 
-        Assert.Equal(SchemaMigrations.Version, await VersionAsync());
+            Assert.Equal((version + 1, prepared), (await VersionAsync(), await QueryAsync<string>(Columns)));
+        }
+    }
+
+    [Fact]
+    public async Task The_warning_about_a_new_table_includes_the_publication_and_the_subscriptions()
+    {
+        PeerDatabase database = await OpenAsync();
+        await database.BootstrapAsync(Guid.NewGuid(), 1, [AtLevel(1, FeatureLevels.LogBatches - 1)], CancellationToken.None);
+        await database.WriteAsync(Write(await ActivateAsync(database), 1, null, Entry(SnapshotIndex + 1)));
+        await ExecuteAsync("CREATE PUBLICATION green FOR TABLE coordinator.log");
+
+        Assert.Matches(
+            "CREATE TABLE IF NOT EXISTS coordinator.log_batch .*; ALTER TABLE .* any publication .* refresh the subscriptions",
+            await PublishedMigrationDetector.FindWarningAsync(Admin));
     }
 
     [Fact]

@@ -3,15 +3,17 @@ using Coordinator.Replica.State;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>The migration steps that define the database schema.</summary>
-/// <remarks>Invariant: a released step never changes. Every schema change is a new step.</remarks>
+/// <remarks>
+/// Invariant: the result of a released step never changes. Every schema change is a new step. A new step adds tables
+/// and columns with <c>IF NOT EXISTS</c>, because a former logical subscriber can already have them.
+/// </remarks>
 internal static class SchemaMigrations
 {
     /// <summary>The steps in order. Step <c>i</c> migrates from version <c>i</c> to version <c>i + 1</c>.</summary>
     public static readonly IReadOnlyList<SchemaMigrationStep> Steps =
     [
         new(Version1), new(Version2), new(Version3), new(Version4), new(Version5), new(Version6),
-        new(Version7, FeatureLevels.LogBatches, "create the table coordinator.log_batch"),
-        new(Version8, FeatureLevels.PeerRowGenerations, "run \"ALTER TABLE coordinator.peer ADD COLUMN generation bigint NOT NULL DEFAULT 0\""),
+        new(Version7, FeatureLevels.LogBatches), new(Version8, FeatureLevels.PeerRowGenerations),
     ];
 
     public static int Version => Steps.Count;
@@ -147,7 +149,7 @@ internal static class SchemaMigrations
     // This step neither locks nor changes the existing log table, so other silos can keep writing during the migration.
     private const string Version7 =
         """
-        CREATE TABLE coordinator.log_batch (
+        CREATE TABLE IF NOT EXISTS coordinator.log_batch (
             group_id     integer NOT NULL,
             peer_id      bigint NOT NULL,
             first_index  bigint NOT NULL,
@@ -159,7 +161,7 @@ internal static class SchemaMigrations
 
         ALTER TABLE coordinator.log_batch ALTER COLUMN data SET STORAGE EXTERNAL;
 
-        CREATE VIEW coordinator.log_entry AS
+        CREATE OR REPLACE VIEW coordinator.log_entry AS
         SELECT group_id, peer_id, index, term, type, stamp, data, checksum FROM coordinator.log
         UNION ALL
         SELECT b.group_id, b.peer_id, e.index,
@@ -186,7 +188,6 @@ internal static class SchemaMigrations
     // - An older write transaction is running. PostgreSQL would ignore the new index until that transaction ends.
     // - The table is locked, for example by pg_dump. Writes would queue behind the step.
     // - The index takes too long to build, because an old snapshot has bloated the table. Writes would time out.
-    // A former logical subscriber can already have the column.
     private const string Version8 =
         """
         SET LOCAL lock_timeout = '100ms';
@@ -227,5 +228,4 @@ internal static class SchemaMigrations
 /// upgrade to that level, the previous Coordinator version must still be able to open the database (safety rule 25).
 /// This also applies to a new database, whose peers may belong to a cluster that can still be rolled back.
 /// </param>
-/// <param name="SubscriberChange">The change that a logical replication subscriber needs before the step.</param>
-internal sealed record SchemaMigrationStep(string Sql, int Level = FeatureLevels.First, string? SubscriberChange = null);
+internal sealed record SchemaMigrationStep(string Sql, int Level = FeatureLevels.First);
