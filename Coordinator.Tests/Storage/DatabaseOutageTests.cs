@@ -4,6 +4,7 @@ using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Coordinator.Tests.Client;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
 using Npgsql;
 
 namespace Coordinator.Tests.Storage;
@@ -49,6 +50,22 @@ public sealed class DatabaseOutageTests
         Assert.Equal("Its host name could not be resolved", DatabaseOutageTracker.ReasonOf(new NpgsqlException("", new SocketException((int)error))));
 
     [Fact]
+    public void Each_other_cause_of_a_failure_is_logged_once_a_minute()
+    {
+        using RecordedLog log = new();
+        FakeTimeProvider time = new();
+        DatabaseOutageTracker outage = new(Tables, time);
+        bool ShouldLog(string state, string operation) => outage.ShouldLogFailure(log, new PostgresException("failed", "ERROR", "ERROR", state), operation);
+
+        Assert.True(ShouldLog(PostgresErrorCodes.DiskFull, "write"));
+        Assert.False(ShouldLog(PostgresErrorCodes.DiskFull, "write"));
+        Assert.True(ShouldLog(PostgresErrorCodes.DiskFull, "activation"));
+        Assert.True(ShouldLog(PostgresErrorCodes.InsufficientPrivilege, "write"));
+        time.Advance(TimeSpan.FromMinutes(1));
+        Assert.True(ShouldLog(PostgresErrorCodes.DiskFull, "write"));
+    }
+
+    [Fact]
     public void A_stall_is_logged_by_one_group_only()
     {
         DatabaseOutageTracker outage = new(Tables, TimeProvider.System);
@@ -85,6 +102,16 @@ public sealed class DatabaseOutageTests
         }
         Assert.Equal([2011, 2025, 2011, 2025], ShownIds(log));
         Assert.Equal("Database db1:5432/shop is unavailable: Connection lost", log.Lines.First().Text);
+    }
+
+    [Fact]
+    public void A_rejection_that_Orleans_cannot_send_is_not_logged_if_only_a_peer_has_detected_the_outage()
+    {
+        using RecordedLog log = new();
+        using OutageDeduplicatingLoggerFactory loggers = new(log, Tables);
+        new DatabaseOutageTracker(Tables, TimeProvider.System).Begin(loggers.CreateLogger("Coordinator.Peer"), new TimeoutException());
+        loggers.CreateLogger("Orleans.Runtime.Messaging.Connection").Log(LogLevel.Error, 1, "Response Npgsql.NpgsqlException", null, (text, _) => text);
+        Assert.Equal([2011], ShownIds(log));
     }
 
     [Fact]

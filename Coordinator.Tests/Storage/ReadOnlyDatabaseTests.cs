@@ -1,8 +1,11 @@
+using Coordinator.Contracts;
 using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
+using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 
@@ -50,6 +53,33 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         }
 
         await UntilAsync(async () => await ReactivateAsync(database, peer, 1) is ActivationResult.Activated, "the reactivation");
+    }
+
+    [Fact]
+    public async Task Retries_in_a_read_only_database_are_logged_once_and_do_not_back_off()
+    {
+        await OpenBootstrappedAsync();
+        using RecordedLog log = new();
+        PeerDatabase database = await OpenAsync(Options() with { ReconnectDelayMax = Often }, logs: log);
+        LoadedPeer peer = await ActivateAsync(database);
+        await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
+        await UntilAsync(
+            () =>
+            {
+                database.RequestCheck();
+                return Task.FromResult(database.Health.RecentRejection is not null && log.Lines.Any(line => line.Id == 2012));
+            },
+            "the health check");
+
+        for (int attempt = 0; attempt < 3; attempt++)
+        {
+            Assert.Null(await database.ReadEpochAsync(peer.Key));
+            Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
+            Exception reason = Assert.IsType<ActivationResult.Unavailable>(await ReactivateAsync(database, peer)).Reason;
+            Assert.True(DatabaseConnectionPool.GetRetryDelay(reason, new ExponentialBackoff(WaitTimeout, WaitTimeout)) < WaitTimeout);
+        }
+
+        Assert.Equal([2012, 3080], log.Lines.Where(line => line.Level >= LogLevel.Warning).Select(line => line.Id).Order());
     }
 
     [Theory]

@@ -267,13 +267,13 @@ internal sealed class PeerStorageWorker(
             {
                 ActivationResult result = await database.ReactivateAsync(
                     key, request.Epoch, request.AcknowledgedWriteSeq, owner, _stopping.Token);
-                if (Outcome(result) is { } input)
+                if (result is not ActivationResult.Unavailable { Reason: var reason })
                 {
-                    post(input);
+                    post(Outcome(result));
                     return;
                 }
-                // During an outage, the connection pool applies its own backoff, and the delays must not add up.
-                await Task.Delay(database.Outage.Description is null ? backoff.NextDelay() : MinRetry, _time, _stopping.Token);
+                PeerHostLogMessages.ReactivationWaits(log, key.ToString(), reason.Message);
+                await Task.Delay(DatabaseConnectionPool.GetRetryDelay(reason, backoff), _time, _stopping.Token);
             }
             catch (OperationCanceledException)
             {
@@ -282,11 +282,8 @@ internal sealed class PeerStorageWorker(
         }
     }
 
-    /// <summary>
-    /// Converts an activation result to an item for the peer's inbox, or returns <see langword="null"/> if the
-    /// activation must be retried.
-    /// </summary>
-    private PeerLoopInput? Outcome(ActivationResult result)
+    /// <summary>Converts a final activation result to an item for the peer's inbox.</summary>
+    private PeerLoopInput Outcome(ActivationResult result)
     {
         switch (result)
         {
@@ -301,9 +298,6 @@ internal sealed class PeerStorageWorker(
                 return new PeerLoopInput.RolledBack($"The database was rolled back: {wentBack.Detail}.");
             case ActivationResult.Corrupt corrupt:
                 return new PeerLoopInput.Halt(ServiceState.Quarantined, corrupt.Row);
-            case ActivationResult.Unavailable unavailable:
-                PeerHostLogMessages.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
-                return null;
             default:
                 throw new InvalidOperationException($"Unknown activation result {result}.");
         }

@@ -167,7 +167,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             if (e is TimeoutException)
                 _connections.Writes.Record(startedAt);
             _connections.CloseAfterTimeout(e);
-            if (!_connections.Outage.Report(_log, e))
+            if (_connections.Outage.ShouldLogFailure(_log, e, nameof(StorageLogMessages.WritesNotSent)))
                 StorageLogMessages.WritesNotSent(_log, writes.Count, e);
             return All(writes, WriteOutcome.Failed);
         }
@@ -187,7 +187,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             DropStatement();
             _connections.CloseAfterTimeout(e);
             WriteOutcome outcome = IsRolledBack(e) ? WriteOutcome.Failed : WriteOutcome.Unknown;
-            if (!_connections.Outage.Report(_log, e))
+            if (_connections.Outage.ShouldLogFailure(_log, e, nameof(StorageLogMessages.WritesLost)))
                 StorageLogMessages.WritesLost(_log, writes.Count, outcome, e);
             return All(writes, outcome);
         }

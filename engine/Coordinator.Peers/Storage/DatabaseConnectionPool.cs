@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Threads;
 using Npgsql;
@@ -24,6 +25,8 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
 
     /// <summary>How long a rejected connection is reported. This period covers several attempts to reconnect.</summary>
     private static readonly TimeSpan RejectionLifetime = TimeSpan.FromSeconds(15);
+
+    private static readonly TimeSpan OutageRetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly ConnectionSource _source;
     private readonly DatabaseReconnectBackoff _reconnection;
@@ -284,6 +287,14 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     public static bool IsFault(Exception e) =>
         e is NpgsqlException or DatabaseRefusedException or UnconfirmedException or TimeoutException or SocketException
             or IOException;
+
+    /// <summary>
+    /// Returns the delay before a failed operation is retried. While the database is unavailable or rejected, the pool
+    /// already limits the attempts to connect. A second backoff would only prolong the outage until sessions expire.
+    /// </summary>
+    /// <param name="backoff">The caller's backoff for other failures, such as a full disk.</param>
+    public static TimeSpan GetRetryDelay(Exception failure, ExponentialBackoff backoff) =>
+        failure is DatabaseRefusedException || DatabaseOutageTracker.IsOutage(failure) ? OutageRetryDelay : backoff.NextDelay();
 
     public ValueTask DisposeAsync()
     {

@@ -12,11 +12,14 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal sealed class DatabaseHealthMonitor : IAsyncDisposable
 {
-    /// <summary>
-    /// The health check interval while PostgreSQL is unavailable or does not meet the requirements. It is short because
-    /// the server can recover quickly, for example when a standby is promoted.
-    /// </summary>
+    /// <summary>The health check interval while PostgreSQL is unavailable or cannot commit.</summary>
     private static readonly TimeSpan FaultInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The interval while the server is rejected. After a promotion, all writes wait for the next check, and sessions
+    /// come closer to expiring.
+    /// </summary>
+    private static readonly TimeSpan RejectedInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The time in which a healthy database responds to the first query of a requested check.</summary>
     private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(500);
@@ -82,7 +85,8 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
                 bool isInOrder = _health is { Available: true, Refusals.Count: 0 } && !_connections.Outage.IsBlocked;
                 if (isInOrder)
                     _passed();
-                timer.Period = !isInOrder && FaultInterval < _options.CheckInterval ? FaultInterval : _options.CheckInterval;
+                TimeSpan faultInterval = _health.Refusals.Count > 0 ? RejectedInterval : FaultInterval;
+                timer.Period = !isInOrder && faultInterval < _options.CheckInterval ? faultInterval : _options.CheckInterval;
                 if (tick.IsCompleted)
                     tick = TickAsync();
                 await SingleThreadTaskCombinators.WhenAny(tick, _requestedAt.Task);

@@ -19,13 +19,13 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
 {
     private const string Separator = " is unavailable: ";
 
-    /// <summary>The key of the stall warning. The other keys are peer ids, which are positive.</summary>
+    /// <summary>The key of the stall warning, which differs from all peer ids.</summary>
     private const long Stall = 0;
 
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<long, long> _warnedAt = [];
+    private readonly Dictionary<object, long> _warnedAt = [];
     private volatile string? _description;
     private volatile string? _fullDisk;
     private volatile string? _blocked;
@@ -92,6 +92,14 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
     /// affects the same follower of all groups, so only one of them warns.
     /// </summary>
     public bool ShouldWarnOfSilence(long follower) => IsWarningDue(follower);
+
+    /// <summary>
+    /// Reports a failed operation, and returns whether the caller should log it. An outage and blocked commits have
+    /// their own events. Any other cause is logged once a minute, because all peers keep retrying.
+    /// </summary>
+    /// <param name="operation">A constant that identifies the caller's log message.</param>
+    public bool ShouldLogFailure(ILogger log, Exception failure, string operation) =>
+        !Report(log, failure) && !IsBlocked && IsWarningDue((operation, failure.GetType(), (failure as PostgresException)?.SqlState));
 
     /// <summary>Reports a failed operation.</summary>
     /// <returns><see langword="false"/> if the failure is no outage, in which case the caller must log it.</returns>
@@ -167,7 +175,7 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
             Changed?.Invoke();
     }
 
-    private bool IsWarningDue(long key)
+    private bool IsWarningDue(object key)
     {
         lock (_gate)
         {

@@ -74,7 +74,7 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
         }
         catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
-            if (!connections.Outage.Report(log, e))
+            if (connections.Outage.ShouldLogFailure(log, e, nameof(StorageLogMessages.ActivationUnavailable)))
                 StorageLogMessages.ActivationUnavailable(log, key, e.Message);
             return new ActivationResult.Unavailable(e);
         }

@@ -362,7 +362,7 @@ public sealed class PeerDatabase : IAsyncDisposable
         }
         catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
-            if (!_connections.Outage.Report(_log, e))
+            if (_connections.Outage.ShouldLogFailure(_log, e, nameof(StorageLogMessages.ChunkNotWritten)))
                 StorageLogMessages.ChunkNotWritten(_log, key, snapshotId, chunk, e.Message);
             return false;
         }
@@ -388,7 +388,7 @@ public sealed class PeerDatabase : IAsyncDisposable
         }
         catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
-            if (!_connections.Outage.Report(_log, e))
+            if (_connections.Outage.ShouldLogFailure(_log, e, nameof(StorageLogMessages.GarbageNotDeleted)))
                 StorageLogMessages.GarbageNotDeleted(_log, key, e.Message);
         }
     }

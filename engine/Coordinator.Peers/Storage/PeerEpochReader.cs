@@ -103,7 +103,7 @@ internal sealed class PeerEpochReader : IAsyncDisposable
             if (e is TimeoutException)
                 _connections.Reads.Record(startedAt);
             _connections.CloseAfterTimeout(e);
-            if (!_connections.Outage.Report(_log, e))
+            if (_connections.Outage.ShouldLogFailure(_log, e, nameof(StorageLogMessages.EpochsNotRead)))
                 StorageLogMessages.EpochsNotRead(_log, e.Message);
             Drop();
             return null;

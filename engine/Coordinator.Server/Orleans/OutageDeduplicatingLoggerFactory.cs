@@ -45,6 +45,15 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
     /// </summary>
     public Func<bool> HasSeveralDatabases { get; init; } = () => false;
 
+    private bool IsAnyUnavailable
+    {
+        get
+        {
+            lock (_unavailable)
+                return _unavailable.Count > 0;
+        }
+    }
+
     public ILogger CreateLogger(string categoryName) => new Logger(_inner.CreateLogger(categoryName), categoryName, this);
 
     public void AddProvider(ILoggerProvider provider) => _inner.AddProvider(provider);
@@ -97,7 +106,7 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
             return true;
         }
         // Orleans cannot serialize an Npgsql exception, so it also fails to send the rejection that contains one.
-        return category == "Orleans.Runtime.Messaging.Connection" && (HasSeveralDatabases() || _outage is { IsValueCreated: true, Value.Description: not null })
+        return category == "Orleans.Runtime.Messaging.Connection" && (HasSeveralDatabases() || IsAnyUnavailable)
             && formatter(state, exception).Contains("Npgsql.", StringComparison.Ordinal);
     }
 
@@ -105,10 +114,7 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
     private bool IsRepeated<TState>(int eventId, TState state)
     {
         if (Consequences.Contains(eventId))
-        {
-            lock (_unavailable)
-                return _unavailable.Count > 0;
-        }
+            return IsAnyUnavailable;
         if (eventId is not (OutageStarted or OutageEnded))
             return false;
         if (state is not IReadOnlyList<KeyValuePair<string, object?>> values || values.FirstOrDefault(pair => pair.Key == "Database").Value is not string name)

@@ -311,8 +311,8 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
                 bool isOutage = LogsOutages ? _connections.Outage.Report(_log, e) : DatabaseOutageTracker.IsOutage(e);
                 if (!isOutage && Interlocked.Exchange(ref _loggedProblem, e.Message) != e.Message)
                     DurabilityMarkerLogMessages.WitnessWaits(_log, $"{_connections.Outage.Name}: {e.Message}");
+                await Task.Delay(DatabaseConnectionPool.GetRetryDelay(e, backoff), _time, cancellationToken);
             }
-            await Task.Delay(backoff.NextDelay(), _time, cancellationToken);
         }
     }
 
