@@ -52,6 +52,6 @@ internal sealed class ClientProgressRecorder(TimeProvider time)
     /// </summary>
     public double LongestGapOfAny(string clients, ClientProbeEventKind kind, double from) => clients.Max(client => LongestGap($"{client}", kind, from));
 
-    private IEnumerable<double> TimesOf(string clients, ClientProbeEventKind kind, double from) =>
+    public IEnumerable<double> TimesOf(string clients, ClientProbeEventKind kind, double from) =>
         _events.Where(one => one.At >= from && one.Kind == kind && clients.Contains(one.Client)).Select(one => one.At);
 }

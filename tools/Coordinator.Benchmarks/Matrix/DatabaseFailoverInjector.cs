@@ -11,25 +11,32 @@ internal static class DatabaseFailoverInjector
     /// <summary>The time between two failures, which is also the minimum duration of blocked commits.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(12);
 
-    public static async Task FailOverAsync(InjectedFailure failure)
+    private static readonly TimeSpan MaxStartDelay = TimeSpan.FromSeconds(3);
+
+    public static Task FailOverAsync(InjectedFailure failure) => failure.RunOutageAsync(async () =>
     {
         ReplicatedDatabasePair pair = failure.Cluster.Pair!;
         await pair.Primary.PowerOffAsync();
         await pair.PromoteAsync();
         pair.RouteToPrimary();
-        failure.MeasureFromNow();
-    }
+    });
 
     public static async Task SwitchOverAsync(InjectedFailure failure)
     {
         ReplicatedDatabasePair pair = failure.Cluster.Pair!;
-        await pair.Primary.Database!.KillAsync();
-        await pair.PromoteAsync();
-        pair.Standby.Database!.EnsureRunning();
+        await failure.RunOutageAsync(async () =>
+        {
+            await pair.Primary.Database!.KillAsync();
+            // If the standby is just reconnecting, its promotion waits for wal_retrieve_retry_interval, which is 5 s.
+            await pair.PromoteAsync();
+            pair.Standby.Database!.EnsureRunning();
+            if (!failure.Cluster.Deployment.HasProxy)
+                return;
+            await pair.AwaitStandbyAsync();
+            await Task.Delay(RoutingDelay);
+            pair.RouteToPrimary();
+        });
         await pair.AwaitStandbyAsync();
-        await Task.Delay(RoutingDelay);
-        pair.RouteToPrimary();
-        failure.MeasureFromNow();
     }
 
     /// <summary>Returns a failure that is followed by the loss of the victim.</summary>
@@ -41,20 +48,48 @@ internal static class DatabaseFailoverInjector
         await failure.Failing(failure.Victim).PowerOffAsync();
     };
 
-    public static async Task LoseStandbyAsync(InjectedFailure failure)
+    public static Task LoseStandbyAsync(InjectedFailure failure) => failure.RunOutageAsync(async () =>
     {
         await failure.Cluster.Pair!.Standby.PowerOffAsync();
         await RequireCauseAsync(failure, "synchronous standby");
         await failure.Cluster.Pair.DropStandbyAsync();
-        failure.MeasureFromNow();
-    }
+    });
 
-    public static async Task MakeReadOnlyAsync(InjectedFailure failure)
+    public static Task MakeReadOnlyAsync(InjectedFailure failure) => failure.RunOutageAsync(async () =>
     {
         await failure.Cluster.Pair!.SetAsync("default_transaction_read_only", "on");
         await RequireCauseAsync(failure, "read-only");
         await failure.Cluster.Pair.SetAsync("default_transaction_read_only", "off");
-        failure.MeasureFromNow();
+    });
+
+    /// <summary>Compares the starts of an instance whose host list begins or ends with a machine that is off.</summary>
+    public static async Task StartWithHostOffAsync(InjectedFailure failure)
+    {
+        ReplicatedDatabasePair pair = failure.Cluster.Pair!;
+        await pair.SetAsync("synchronous_standby_names", "");
+        await pair.Standby.PowerOffAsync();
+        await pair.DropStandbyAsync();
+        TestMachine instance = failure.Failing(failure.IsVictimLeader ? failure.Other : failure.Victim);
+        double[] listedFirst = new double[3], listedLast = new double[3];
+        for (int round = 0; round < listedFirst.Length; round++)
+            (listedFirst[round], listedLast[round]) = (await MeasureStartAsync(pair.Standby), await MeasureStartAsync(pair.Primary));
+        pair.FirstHost = null;
+        failure.Note = $"{instance.Name} first wrote after {Format(listedFirst)} if that host came first, and otherwise after {Format(listedLast)}.";
+        if (listedFirst.Min() - listedLast.Min() > MaxStartDelay.TotalSeconds)
+            throw new TimeoutException($"The host that is off delays the start by more than {MaxStartDelay.TotalSeconds} s. {failure.Note}");
+
+        static string Format(double[] times) => string.Join(", ", times.Select(time => $"{time:F1} s"));
+
+        async Task<double> MeasureStartAsync(TestMachine firstHost)
+        {
+            await instance.Server!.StopAsync();
+            pair.FirstHost = firstHost;
+            double from = failure.Cluster.Timeline.Now;
+            IEnumerable<double> writes = failure.Cluster.Timeline.TimesOf($"{instance.Letter}", ClientProbeEventKind.Wrote, from);
+            instance.Server.EnsureRunning();
+            await Poll.RequireAsync(() => Task.FromResult(writes.Any()), failure.Cluster.Options.Limit, $"{instance.Name} writes");
+            return writes.Min() - from;
+        }
     }
 
     private static async Task RequireCauseAsync(InjectedFailure failure, string cause)

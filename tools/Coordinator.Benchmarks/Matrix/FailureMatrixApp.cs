@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using Coordinator.Client;
+using Coordinator.Configuration;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
 using Microsoft.AspNetCore.Builder;
@@ -19,7 +20,7 @@ internal static class FailureMatrixApp
 {
     public const string Command = "matrix-application";
 
-    /// <param name="args">The URL to listen on, the connection string, and the connection mode.</param>
+    /// <param name="args">The URL, the connection string, the connection mode, and whether to load settings.</param>
     public static Task<int> RunAsync(string[] args)
     {
         // The runtime rejects libraries with a lower version than this program was compiled against.
@@ -37,6 +38,8 @@ internal static class FailureMatrixApp
         builder.Logging.AddSimpleConsole(console => console.SingleLine = true).AddFilter("Microsoft.AspNetCore", LogLevel.Warning);
         builder.Configuration["ConnectionStrings:shop"] = args[1];
         builder.AddCoordinator("shop", options => options.Connections = Enum.Parse<InstanceConnections>(args[2]));
+        if (bool.Parse(args[3]))
+            builder.Configuration.AddCoordinator("settings/");
         builder.Services.AddHealthChecks().AddCoordinator();
         await using WebApplication app = builder.Build();
         app.Urls.Add(args[0]);

@@ -30,7 +30,7 @@ internal sealed record FailureMatrixOptions(FailureMatrixTopology[] Deployments,
           --logs FOLDER        Folder for the logs (default: a new folder in artifacts/matrix)
 
         Exit codes: 0 passed, 1 no recovery or a server exited, 2 invalid arguments, 3 safety violation,
-        4 a healthy client lost its lock in a single failure.
+        4 a healthy client lost its lock although the failure left enough time to renew it.
         """;
 
     public TimeSpan Hold { get; private init; } = TimeSpan.FromSeconds(11);

@@ -77,7 +77,7 @@ internal static class FailureMatrixRunner
         }
         return results.Any(result => result.IsSafe == false) ? 3
             : !results.All(result => result.Passed) ? 1
-            : results.Any(result => result.LocksLost > 0 && !result.CanLoseLocks) ? 4 : 0;
+            : results.Any(result => result.HasUnexplainedLoss) ? 4 : 0;
 
         void Report(FailureTrialResult result)
         {

@@ -22,8 +22,11 @@ internal sealed record FailureScenario(
         new("machine-lost", "The machine loses power", Any, Server, failure => failure.Failing(failure.Victim).PowerOffAsync()),
         new("two-lost", "Two of three instances lose power", deployment => deployment.IsInApplication && Any(deployment), Server,
             failure => Task.WhenAll(failure.Failing(failure.Victim).PowerOffAsync(), failure.Failing(failure.Other).PowerOffAsync())),
-        new("survivor-restart", "The machine is lost, and another server restarts (measured from its launch)", Any, Server, RestartSurvivorAsync),
-        new("power-loss", "All machines lose power, and all but the victim return (measured from then)", Any, Server, LosePowerAsync),
+        new("survivor-restart", "The machine is lost, and another server restarts (measured from its launch)", Any, Server, RestartSurvivorAsync)
+        {
+            StopsMajority = true,
+        },
+        new("power-loss", "All machines lose power, and all but the victim return (measured from then)", Any, Server, LosePowerAsync) { StopsMajority = true },
         new("server-killed", "The server is killed", Any, Server, failure => failure.Failing(failure.Victim).Server!.KillAsync()),
         new("server-hang", "The server is paused", Any, Server, failure => PauseAsync(failure.Failing(failure.Victim).Server!)),
         new("pause", "The server pauses for 5 s (measured from the end)", Any, null, PauseBrieflyAsync),
@@ -48,13 +51,15 @@ internal sealed record FailureScenario(
         new("switchover-loss", "A switchover, and then the machine loses power (measured from then)", WithStandby, null, ThenLoseMachine(SwitchOverAsync)),
         new("standby-lost", "Commits wait for a lost standby, which every server must report (measured from the end)", WithStandby, null, LoseStandbyAsync),
         new("read-only", "The database is read-only, which every server must report (measured from the end)", WithStandby, null, MakeReadOnlyAsync),
+        new("start-host-off", "An instance starts while one host of its list is off, which is allowed to cost 3 s",
+            deployment => deployment is { IsReplicated: true, HasProxy: false }, null, StartWithHostOffAsync),
         new("replace", "An empty machine replaces the machine, and its peers are replaced", WithOwnDatabase, null, OperatorProcedureRunner.ReplaceAsync),
         new("replace-address", "The same, but the new machine has another address",
             deployment => deployment is { Host: HostKind.Orleans, HasDatabasePerPeer: true }, null, OperatorProcedureRunner.ReplaceAtNewAddressAsync),
         new("rolling-restart", "The servers restart one at a time", Any, null,
             failure => OperatorProcedureRunner.RestartAsync(failure, failure.Cluster.Servers)),
         new("overload", "Clients offer ten times the capacity for 25 s (measured from the end)", WithDatabase, null, OverloadAsync),
-        new("random", "A seeded sequence of short failures, some of which overlap", Any, null, RandomFailureInjector.InjectAsync),
+        new("random", "A seeded sequence of short failures, some of which overlap", Any, null, RandomFailureInjector.InjectAsync) { StopsMajority = true },
     ];
 
     /// <summary>The scenarios that change the build or data for the scenarios that follow them.</summary>
@@ -68,9 +73,8 @@ internal sealed record FailureScenario(
         new("confirm-upgrade", "The upgrade is confirmed", WithDatabase, null, OperatorProcedureRunner.ConfirmUpgradeAsync),
     ];
 
-    /// <summary>Whether the scenario stops a majority for a time that can exceed the session TTL.</summary>
-    public bool CanLoseLocks => Name is "survivor-restart" or "power-loss" or "random"
-        or "switchover" or "switchover-loss" or "standby-lost" or "read-only";
+    /// <summary>Whether the scenario can stop a majority, whose restart can outlast the session TTL.</summary>
+    public bool StopsMajority { get; private init; }
 
     public static FailureScenario Named(string name) =>
         Failures.Concat(Changes).FirstOrDefault(scenario => scenario.Name == name) ?? throw new FormatException($"Unknown scenario '{name}'.");

@@ -6,9 +6,9 @@ namespace Coordinator.Benchmarks.Matrix;
 internal sealed class FailureTrialResult(string deployment, string scenario)
 {
     public static readonly string Header =
-        Row("deployment", "scenario", "victim", "safe", "recovered", "down", "writes", "reads", "repair", "locks lost", "exits", "cause named");
+        Row("deployment", "scenario", "victim", "safe", "recovered", "outage", "down", "writes", "reads", "repair", "locks lost", "exits", "cause named");
 
-    private static ReadOnlySpan<int> Widths => [16, 18, 8, 4, 9, 5, 6, 5, 6, 10, 5, 0];
+    private static ReadOnlySpan<int> Widths => [16, 18, 8, 4, 9, 6, 5, 6, 5, 6, 10, 5, 0];
 
     public string Victim { get; set; } = "-";
 
@@ -19,6 +19,9 @@ internal sealed class FailureTrialResult(string deployment, string scenario)
 
     /// <summary>Whether the trial ran to its end and left the cluster healthy.</summary>
     public bool IsComplete { get; set; }
+
+    /// <summary>The duration of the <see cref="DatabaseOutage"/>.</summary>
+    public double? Outage { get; set; }
 
     /// <summary>The longest time in which no healthy client could write.</summary>
     public double? Down { get; set; }
@@ -34,8 +37,8 @@ internal sealed class FailureTrialResult(string deployment, string scenario)
 
     public int? LocksLost { get; set; }
 
-    /// <inheritdoc cref="FailureScenario.CanLoseLocks"/>
-    public bool CanLoseLocks { get; init; }
+    /// <summary>Whether a lock was lost although the failure left enough time to renew its session.</summary>
+    public bool HasUnexplainedLoss { get; set; }
 
     public int Exits { get; set; }
 
@@ -46,7 +49,7 @@ internal sealed class FailureTrialResult(string deployment, string scenario)
     public bool Passed => IsComplete && IsSafe != false && Recovered == true && Exits == 0;
 
     public override string ToString() =>
-        Row(deployment, scenario, Victim, IsSafe, Recovered, Down, Writes, Reads, AfterRepair, LocksLost, Exits, NamesCause)
+        Row(deployment, scenario, Victim, IsSafe, Recovered, Outage, Down, Writes, Reads, AfterRepair, LocksLost, Exits, NamesCause)
         + string.Concat(Notes.Select(note => $"\n    {note}"));
 
     private static string Row(params object?[] cells) => string.Join("  ", cells.Select((cell, column) => (cell switch

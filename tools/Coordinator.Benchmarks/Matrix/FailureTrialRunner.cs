@@ -16,7 +16,7 @@ internal sealed class FailureTrialRunner(TestMachineCluster cluster, FailureScen
     /// <summary>The number of successes of each kind after which a client counts as served.</summary>
     private const int Successes = 8;
 
-    private readonly FailureTrialResult _result = new(cluster.Deployment.Name, scenario.Name) { CanLoseLocks = scenario.CanLoseLocks };
+    private readonly FailureTrialResult _result = new(cluster.Deployment.Name, scenario.Name);
     private readonly ClientProgressRecorder _timeline = cluster.Timeline;
     private readonly FailureMatrixOptions _options = cluster.Options;
     private readonly ClientProbeEventKind[] _reads = cluster.Deployment.IsCoordinator
@@ -72,7 +72,8 @@ internal sealed class FailureTrialRunner(TestMachineCluster cluster, FailureScen
         }
         finally
         {
-            _result.LocksLost = load is null ? null : _timeline.Count(failure.HealthyClients, ClientProbeEventKind.LostLock, injectedAt);
+            if (load is not null)
+                RecordLostLocks(failure, injectedAt);
         }
         if (load is not null)
             await load.EndAsync();
@@ -103,6 +104,19 @@ internal sealed class FailureTrialRunner(TestMachineCluster cluster, FailureScen
         await sustained;
         if (failure.Note is { } note)
             _result.Notes.Add(note);
+    }
+
+    private void RecordLostLocks(InjectedFailure failure, double injectedAt)
+    {
+        double[] losses = [.. _timeline.TimesOf(failure.HealthyClients, ClientProbeEventKind.LostLock, injectedAt)];
+        (_result.Outage, _result.LocksLost) = (failure.Outage?.Seconds, losses.Length);
+        if (scenario.StopsMajority)
+            return;
+        foreach (double lostAt in losses.Where(at => failure.Outage?.Explains(at, cluster.Deployment.IsInApplication) != true))
+        {
+            _result.HasUnexplainedLoss = true;
+            _result.Notes.Add($"A lock was lost {lostAt - injectedAt:F1} s after the failure began, although there was time to renew it.");
+        }
     }
 
     private TestMachine ChooseVictim(TestMachine leader) => victim switch

@@ -29,6 +29,8 @@ internal sealed class InjectedFailure(TestMachineCluster cluster, TestMachine vi
 
     public double MeasuredFrom { get; private set; } = cluster.Timeline.Now;
 
+    public DatabaseOutage? Outage { get; private set; }
+
     public string? Note { get; set; }
 
     /// <summary>An activity that sustains the failure until its token is canceled.</summary>
@@ -36,6 +38,15 @@ internal sealed class InjectedFailure(TestMachineCluster cluster, TestMachine vi
 
     /// <summary>Excludes the time so far, in which no system could have been available.</summary>
     public void MeasureFromNow() => MeasuredFrom = cluster.Timeline.Now;
+
+    /// <summary>Measures the steps between the loss of the writable database and its return.</summary>
+    public async Task RunOutageAsync(Func<Task> steps)
+    {
+        double from = cluster.Timeline.Now;
+        await steps();
+        MeasureFromNow();
+        Outage = new DatabaseOutage(from, MeasuredFrom);
+    }
 
     /// <summary>Marks a machine as failed, including the client of an application instance on it.</summary>
     public TestMachine Failing(TestMachine machine)

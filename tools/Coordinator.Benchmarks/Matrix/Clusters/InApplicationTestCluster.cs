@@ -27,6 +27,7 @@ internal sealed class InApplicationTestCluster(FailureMatrixTopology deployment,
     [
         "dotnet", Path.Combine(ApplicationWith(BinariesOf(server)), Program), FailureMatrixApp.Command,
         RootOf(server), Pair?.ConnectionString ?? TestMachinePostgresServer.ConnectionString(DatabaseOf(server)), $"{Deployment.Host}",
+        $"{Deployment.IsReplicated}",
     ];
 
     private static string RootOf(TestMachine server) => $"http://{server.Address}:8080";

@@ -12,8 +12,11 @@ internal sealed class ReplicatedDatabasePair(TestMachine first, TestMachine seco
 
     public TestMachine Standby => _isSwapped ? first : second;
 
-    public string ConnectionString =>
-        TestMachinePostgresServer.ConnectionString(_proxy is null ? $"{first.Address},{second.Address}" : TestMachine.ClientAddress);
+    /// <summary>The machine with which the host list begins, or null for the initial primary.</summary>
+    public TestMachine? FirstHost { get; set; }
+
+    public string ConnectionString => TestMachinePostgresServer.ConnectionString(
+        _proxy is not null ? TestMachine.ClientAddress : FirstHost == second ? $"{second.Address},{first.Address}" : $"{first.Address},{second.Address}");
 
     /// <summary>Waits for the standby, and then makes commits depend on it.</summary>
     public async Task SynchronizeAsync()
