@@ -15,19 +15,10 @@ internal sealed class GroupCataloguePublisher(
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
-    /// <summary>
-    /// The first write compiles about a thousand methods of Orleans' storage, JSON and reminders. The catalog is only a
-    /// hint, so that work does not compete with an application's startup.
-    /// </summary>
-    private static readonly TimeSpan InstanceDelay = TimeSpan.FromMinutes(1);
-
     private readonly (GroupMembership?, int)[] _reported = new (GroupMembership?, int)[groups.Count];
 
-    /// <param name="isInstance">Whether this silo is the private silo of an application instance.</param>
-    public async Task RunAsync(bool isInstance, CancellationToken stopping)
+    public async Task RunAsync(CancellationToken stopping)
     {
-        if (isInstance)
-            await Task.Delay(InstanceDelay, time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stopping.IsCancellationRequested)
         {
             try

@@ -76,7 +76,6 @@ internal sealed class OrleansGroupRunner(
         {
             await ownership.Owned.WaitAsync(_stopping.Token);
             cluster.Set(await bootstrap.SettleAsync(_stopping.Token));
-            var catalogue = new GroupCataloguePublisher(groups, peers, options.Membership, grains, TimeProvider.System, log);
             _hosted.StartReconciling();
             _hosted.StartBalancing(new LeaderBalancerContext(
                 silo.SiloAddress.ToString(), options.SpreadInterval,
@@ -84,8 +83,11 @@ internal sealed class OrleansGroupRunner(
                 (group, member) => groups[group.Number].FindSilo(new PeerId(member.PeerId))?.ToString()));
             await Task.WhenAll(
                 supervisor.RunAsync(_stopping.Token), supervisor.CheckForwardedAsync(_stopping.Token), supervisor.FollowMembershipAsync(_stopping.Token),
-                balancer.RunAsync(_stopping.Token), catalogue.RunAsync(options.IsApplicationInstance && options.OwnsMembership, _stopping.Token),
-                bootstrap.FollowAsync(_stopping.Token),
+                balancer.RunAsync(_stopping.Token), bootstrap.FollowAsync(_stopping.Token),
+                // The private silo of an application instance has no caller that could read the catalog.
+                options is { IsApplicationInstance: true, OwnsMembership: true }
+                    ? Task.CompletedTask
+                    : new GroupCataloguePublisher(groups, peers, options.Membership, grains, TimeProvider.System, log).RunAsync(_stopping.Token),
                 options.Membership is { } store
                     ? new MembershipMigrator(store, groups.Gateways[0], storage.DatabaseAt, log).RunAsync(_stopping.Token)
                     : Task.CompletedTask);

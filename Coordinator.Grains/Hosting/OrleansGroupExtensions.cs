@@ -32,14 +32,17 @@ internal static class OrleansGroupExtensions
         {
             builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) =>
                 Create<PerDatabaseGrainDirectory>(services, store, new Lazy<PeerStorage>(services.GetRequiredService<PeerStorage>)));
-            DeferredGrainStorage.Add(builder.Services, OrleansGroups.ProviderName, () => AddStorage(builder));
         }
         else
         {
             builder.AddGrainDirectory(OrleansGroups.ProviderName, (services, _) => new PeerGrainDirectory(
                 OrleansTables.SourceOf(services), services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId));
-            AddStorage(builder);
         }
+        // In a dedicated silo, only the group catalog uses the storage. In an application's silo, any grain can use it.
+        if (tables is not null || store is not null)
+            DeferredGrainStorage.Add(builder.Services, OrleansGroups.ProviderName, () => AddStorage(builder));
+        else
+            AddStorage(builder);
         builder.AddPlacementDirector<PeerPlacement, PeerPlacementDirector>();
         builder.Services.AddSingleton(services => new DatabaseOwnershipTable(
             OrleansTables.SourceOf(services), services.GetRequiredService<ILocalSiloDetails>().ClusterId,

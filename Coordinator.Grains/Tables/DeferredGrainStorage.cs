@@ -7,19 +7,22 @@ namespace Coordinator.Grains;
 
 /// <summary>
 /// Starts Orleans' ADO.NET grain storage on first use. The provider queries its database when it starts, which would
-/// otherwise prevent the silo from starting without that database.
+/// otherwise prevent the silo from starting without that database. An application instance uses the provider only if
+/// an instance of an earlier version stores the group catalog.
 /// </summary>
 internal sealed class DeferredGrainStorage(IServiceProvider services, string name) : IGrainStorage
 {
     private volatile AdoNetGrainStorage? _started;
 
-    /// <summary>Registers the provider without adding it to the silo's lifecycle.</summary>
+    /// <summary>Registers the provider without the services that the silo would run at startup.</summary>
     /// <param name="addProvider">Registers the ADO.NET provider under the name.</param>
     public static void Add(IServiceCollection services, string name, Action addProvider)
     {
         int known = services.Count;
         addProvider();
         services.Remove(services.Skip(known).Single(one => one.ServiceType == typeof(ILifecycleParticipant<ISiloLifecycle>)));
+        if (services.Skip(known).FirstOrDefault(one => one.ServiceType == typeof(IConfigurationValidator)) is { } validator)
+            services.Remove(validator);
         services.AddKeyedSingleton<IGrainStorage>(name, (provider, _) => new DeferredGrainStorage(provider, name));
     }
 

@@ -1,7 +1,9 @@
 using Coordinator.Client;
+using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
 using Coordinator.Peers.Storage;
+using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances.WarmUp;
 using Coordinator.Server.Orleans;
 using Coordinator.Tests.Postgres;
@@ -10,10 +12,11 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Npgsql;
+using Orleans;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests the number of database connections that an application instance uses.</summary>
+/// <summary>Tests the database connections and Orleans services that an application instance uses.</summary>
 [Trait("Category", "Slow")]
 public sealed class InApplicationFootprintTests(PostgresServer server) : InApplicationTest(server)
 {
@@ -39,6 +42,23 @@ public sealed class InApplicationFootprintTests(PostgresServer server) : InAppli
         // The pools keep their connections, so the number after the load is the peak.
         Assert.InRange((await BackendsAsync("primary")).Length, 1, 4);
         Assert.InRange((await BackendsAsync("other")).Length, 1, 2);
+    }
+
+    [Fact]
+    public async Task An_instance_runs_no_reminders_but_stores_the_catalog_of_an_earlier_version()
+    {
+        IHost instance = await StartAsync("primary", InstanceConnections.Direct);
+        await PutAsync(instance, "1");
+        IServiceProvider silo = Assert.IsType<OrleansHost>(instance.GetRunningHost()).Services;
+        Assert.Null(silo.GetService<IReminderTable>());
+        IGroupCatalogueGrain catalog = silo.GetRequiredService<IGrainFactory>().GetGrain<IGroupCatalogueGrain>(0);
+        Assert.Null(await catalog.GetAsync());
+
+        await catalog.StoreAsync([1, 2]);
+
+        await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
+        await using NpgsqlCommand count = new("SELECT count(*) FROM coordinator_orleans.grain_state WHERE grain_type = 'catalogue'", connection);
+        Assert.Equal(1L, await count.ExecuteScalarAsync());
     }
 
     [Fact]

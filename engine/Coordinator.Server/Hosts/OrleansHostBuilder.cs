@@ -35,7 +35,7 @@ internal static class OrleansHostBuilder
         {
             AddIdentity(silo, orleans);
             AddEndpoints(silo, orleans, address, ports);
-            AddMembership(silo, orleans, options.DataFolder);
+            AddMembership(silo, orleans, options);
             silo.Services.PostConfigure<GrainTypeOptions>(GrainTypeFilter.RemoveForeign);
             silo.UseCoordinator(options.ToGroupOptions(connectionString) with
             {
@@ -81,7 +81,7 @@ internal static class OrleansHostBuilder
         silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(ports);
     }
 
-    private static void AddMembership(ISiloBuilder silo, OrleansHostOptions orleans, string? dataFolder)
+    private static void AddMembership(ISiloBuilder silo, OrleansHostOptions orleans, ServerOptions options)
     {
         silo.UseAdoNetClustering(configure => configure.Configure<IServiceProvider>((clustering, services) =>
         {
@@ -93,7 +93,8 @@ internal static class OrleansHostBuilder
             // Reminders would depend on one database. The silos activate the peers without them.
             silo.UseQuorumMembership(store);
         }
-        else
+        // Only the group catalog registers a reminder, and application instances publish no catalog.
+        else if (!options.IsApplicationInstance)
         {
             silo.UseAdoNetReminderService(configure => configure.Configure<IServiceProvider>((reminders, services) =>
             {
@@ -104,7 +105,7 @@ internal static class OrleansHostBuilder
         silo.UseCoordinatorMembership();
         // Limit Orleans' own calls to a failed silo. No application grain runs here.
         silo.Configure<SiloMessagingOptions>(messaging => messaging.ResponseTimeout = TimeSpan.FromSeconds(5));
-        silo.Services.AddSingleton(new PreviousSiloAddressFile(dataFolder));
+        silo.Services.AddSingleton(new PreviousSiloAddressFile(options.DataFolder));
         HeartbeatMembershipSetup.AddTo(silo, orleans.HeartbeatTimeout);
     }
 }

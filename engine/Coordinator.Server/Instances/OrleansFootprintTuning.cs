@@ -1,12 +1,15 @@
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Statistics;
+using Polly;
 
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Reduces the background work and the memory of Orleans in an application instance, whose silo has only a few grains.
-/// None of these settings affects failure detection.
+/// Reduces the startup time, background work and memory of Orleans in an application instance, whose silo has only a
+/// few grains. None of these settings affects failure detection.
 /// </summary>
 internal static class OrleansFootprintTuning
 {
@@ -20,12 +23,10 @@ internal static class OrleansFootprintTuning
         silo.Configure<GrainDirectoryOptions>(directory => directory.CacheSize = 1_000);
         // This analysis only reports slow grain calls.
         silo.Configure<SiloMessagingOptions>(messaging => messaging.GrainWorkloadAnalysisPeriod = TimeSpan.FromMinutes(1));
-        // Each read of the reminders takes dozens of statements. Orleans also reads them after every membership change.
-        silo.Configure<ReminderOptions>(reminders =>
-        {
-            reminders.RefreshReminderListPeriod = TimeSpan.FromHours(1);
-            reminders.ReminderLoadingWindow = TimeSpan.FromHours(2);
-        });
+        // Orleans otherwise formats all of its options for messages that an instance never logs.
+        silo.Services.RemoveAll<IOptionFormatter>();
+        // Orleans retries placement with Polly. The default builder adds Polly's logging and metrics to each attempt.
+        silo.Services.AddTransient(_ => new ResiliencePipelineBuilder());
     }
 
     private sealed class NoStatistics : IEnvironmentStatisticsProvider

@@ -33,9 +33,8 @@ internal sealed class QuietLoggerFactory(ILoggerFactory application, bool isRese
 
     public ILogger CreateLogger(string categoryName) => new QuietLogger(
         new ExceptionSafeLogger(application.CreateLogger(categoryName)), isResettable,
-        // Treat Polly's messages as Orleans messages, because only Orleans uses Polly within the silo. The silo's own
-        // host would report a canceled start as if the application had failed to start.
-        isOfOrleans: categoryName is "Polly" or "Microsoft.Extensions.Hosting.Internal.Host" || categoryName.StartsWith("Orleans.", StringComparison.Ordinal));
+        // The silo's own host would report a canceled start as if the application had failed to start.
+        isOfOrleans: categoryName is "Microsoft.Extensions.Hosting.Internal.Host" || categoryName.StartsWith("Orleans.", StringComparison.Ordinal));
 
     public void AddProvider(ILoggerProvider provider) => application.AddProvider(provider);
 
