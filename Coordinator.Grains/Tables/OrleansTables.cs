@@ -70,18 +70,11 @@ public static partial class OrleansTables
             if ((long)(await count.ExecuteScalarAsync(cancellationToken))! != Tables.AsSpan().Count(" TABLE IF NOT EXISTS "))
                 await ExecuteAsync(connection, Tables, cancellationToken);
         }
-        foreach ((string key, string text) in Queries)
-        {
-            await using var command = new NpgsqlCommand(
-                """
-                INSERT INTO OrleansQuery (QueryKey, QueryText) VALUES ($1, $2)
-                ON CONFLICT (QueryKey) DO UPDATE SET QueryText = excluded.QueryText
-                """,
-                connection);
-            command.Parameters.Add(new NpgsqlParameter { Value = key });
-            command.Parameters.Add(new NpgsqlParameter { Value = text });
-            await command.ExecuteNonQueryAsync(cancellationToken);
-        }
+        await using NpgsqlCommand store = new(
+            "INSERT INTO OrleansQuery (QueryKey, QueryText) SELECT * FROM unnest($1, $2) ON CONFLICT (QueryKey) DO UPDATE SET QueryText = excluded.QueryText",
+            connection);
+        await store.Add(Array.ConvertAll(Queries, query => query.Key)).Add(Array.ConvertAll(Queries, query => query.Text))
+            .ExecuteNonQueryAsync(cancellationToken);
         await transaction.CommitAsync(cancellationToken);
     }
 
