@@ -20,14 +20,16 @@ internal sealed class PeerStorageLocations
     public const string GrainTypeName = "coordinator.peer";
 
     private readonly Lock _gate = new();
-    private readonly SortedDictionary<PeerId, string>[] _known;
+
+    // Each list is sorted by peer ID. A SortedDictionary would need about a hundred more JIT compilations at startup.
+    private readonly List<KnownPeer>[] _known;
     private volatile IReadOnlyList<PeerKey>? _keys;
 
     public PeerStorageLocations(OrleansGroupOptions options)
     {
         IsShared = options.Databases.Count == 0;
         Databases = [.. options.Databases.Keys.Order(StringComparer.Ordinal)];
-        _known = [.. Enumerable.Range(0, options.Groups).Select(_ => new SortedDictionary<PeerId, string>())];
+        _known = [.. Enumerable.Range(0, options.Groups).Select(_ => new List<KnownPeer>())];
     }
 
     /// <summary>Whether all peers share one database.</summary>
@@ -44,10 +46,7 @@ internal sealed class PeerStorageLocations
             if (_keys is { } listed)
                 return listed;
             lock (_gate)
-            {
-                return _keys = [.. Enumerable.Range(0, _known.Length).SelectMany(
-                    group => _known[group].Keys.Select(peer => new PeerKey(group, peer)))];
-            }
+                return _keys = _known.SelectMany(peers => peers).ToList().ConvertAll(known => known.Key);
         }
     }
 
@@ -55,27 +54,27 @@ internal sealed class PeerStorageLocations
     public IReadOnlyList<PeerId> PeersOf(int group)
     {
         lock (_gate)
-            return [.. _known[group].Keys];
+            return _known[group].ConvertAll(known => known.Key.Peer);
     }
 
     /// <summary>Returns the peer's location, or <see langword="null"/> if the peer is unknown.</summary>
     public string? Find(PeerKey key)
     {
         lock (_gate)
-            return _known[key.Group].GetValueOrDefault(key.Peer);
+            return _known[key.Group].Find(known => known.Key == key)?.Location;
     }
 
     public IReadOnlyList<PeerId> PeersAt(int group, string location)
     {
         lock (_gate)
-            return [.. _known[group].Where(one => one.Value == location).Select(one => one.Key)];
+            return _known[group].FindAll(known => known.Location == location).ConvertAll(known => known.Key.Peer);
     }
 
     /// <summary>Returns all configured databases and any other locations of the group's peers.</summary>
     public IReadOnlyList<string> LocationsOf(int group)
     {
         lock (_gate)
-            return [.. Databases.Concat(_known[group].Values).Distinct(StringComparer.Ordinal)];
+            return [.. Databases.Concat(_known[group].Select(known => known.Location)).Distinct(StringComparer.Ordinal)];
     }
 
     /// <summary>Records a peer's location.</summary>
@@ -85,12 +84,13 @@ internal sealed class PeerStorageLocations
     {
         lock (_gate)
         {
-            SortedDictionary<PeerId, string> known = _known[key.Group];
             if (IsShared && location.Length > 0)
                 location = SharedLocation(key.Peer);
-            if (location.Length == 0 || (known.TryGetValue(key.Peer, out string? before) && (!isListed || before == location)))
+            if (location.Length == 0 || (Find(key) is { } before && (!isListed || before == location)))
                 return false;
-            known[key.Peer] = location;
+            Forget(key);
+            List<KnownPeer> peers = _known[key.Group];
+            peers.Insert(peers.Count(known => known.Key.Peer.Value < key.Peer.Value), new KnownPeer(key, location));
             _keys = null;
             return true;
         }
@@ -101,7 +101,7 @@ internal sealed class PeerStorageLocations
     {
         lock (_gate)
         {
-            if (_known[key.Group].Remove(key.Peer))
+            if (_known[key.Group].RemoveAll(known => known.Key == key) > 0)
                 _keys = null;
         }
     }
@@ -118,4 +118,6 @@ internal sealed class PeerStorageLocations
         key.Split('/') is [var group, var peer] && int.TryParse(group, out int groupId) && long.TryParse(peer, out long peerId)
             ? new PeerKey(groupId, new PeerId(peerId))
             : null;
+
+    private sealed record KnownPeer(PeerKey Key, string Location);
 }

@@ -147,7 +147,10 @@ internal sealed partial class PeerSupervisor(
     private static void RemoveEnded<T>(Dictionary<T, Task> tasks)
         where T : notnull
     {
-        foreach (T ended in tasks.Where(task => task.Value.IsCompleted).Select(task => task.Key).ToArray())
-            tasks.Remove(ended);
+        foreach ((T key, Task task) in tasks)
+        {
+            if (task.IsCompleted)
+                tasks.Remove(key);
+        }
     }
 }

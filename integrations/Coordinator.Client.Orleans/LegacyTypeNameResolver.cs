@@ -21,6 +21,9 @@ internal sealed partial class LegacyTypeNameResolver(IServiceProvider services) 
     public bool TryParse(string formatted, out Type type)
     {
         type = null!;
+        // Every silo parses type names at startup, and they need no regular expression.
+        if (!formatted.Contains("FencedState`1", StringComparison.Ordinal))
+            return false;
         string moved = StoredState().Replace(formatted, "$1,Coordinator.Client.Orleans");
         // Resolve the TypeConverter lazily, because it depends on all converters, including this one.
         return moved != formatted && services.GetRequiredService<TypeConverter>().TryParse(moved, out type);

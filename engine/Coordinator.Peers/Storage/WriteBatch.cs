@@ -104,7 +104,14 @@ internal sealed class WriteBatch
         : write.ReplaceLog ? write.Snapshot!.Index
         : null;
 
-    private T[] Column<T>(Func<PeerWrite, T> field) => [.. Writes.Select(field)];
+    // LINQ's iterators would be JIT-compiled again for each value type.
+    private T[] Column<T>(Func<PeerWrite, T> field)
+    {
+        var column = new T[Writes.Count];
+        for (int i = 0; i < column.Length; i++)
+            column[i] = field(Writes[i]);
+        return column;
+    }
 
     private void FillEntries(bool[] packed)
     {

@@ -45,6 +45,8 @@ internal sealed class SiloJoinGate(
         SiloAddress[] active = [.. listed.Members.Select(member => member.Item1)
             .Where(member => member.Status == SiloStatus.Active && !member.SiloAddress.Equals(own.SiloAddress))
             .Select(member => member.SiloAddress)];
+        if (active.Length == 0)
+            return true;
         SiloAddress[] exited = [.. active.Where(silo => silo.Equals(before) || signs.HasEnded(silo) == true)];
         foreach (SiloAddress silo in exited)
             probes.Report(silo, MemberProbeResult.Exited, PortProbeResult.Closed);
@@ -52,7 +54,7 @@ internal sealed class SiloJoinGate(
             return false;
 
         PortProbeResult[] ports = await Task.WhenAll(active.Select(silo => ProbeAsync(silo, cancellationToken)));
-        bool reachesAny = ports.Contains(PortProbeResult.Open), canJoin = reachesAny || active.Length == 0;
+        bool reachesAny = ports.Contains(PortProbeResult.Open), canJoin = reachesAny;
         foreach ((SiloAddress silo, PortProbeResult port) in active.Zip(ports))
         {
             StartupException? problem = FindProblem(silo, port, reachesAny);
