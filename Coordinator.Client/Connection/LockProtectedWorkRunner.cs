@@ -10,15 +10,20 @@ internal static class LockProtectedWorkRunner
     /// <param name="isHeld">
     /// Returns whether the lock is still held. It cancels <paramref name="lost"/> if the lock's deadline has passed.
     /// </param>
+    /// <param name="monitor">The monitor of the lock, or null for a mock handle.</param>
     /// <exception cref="LockLostException">
     /// The lock was not held at the start, or was lost before the work ended.
     /// </exception>
     public static async Task RunAsync(
-        string name, Func<CancellationToken, Task> work, Func<bool> isHeld, CancellationToken lost, CancellationToken cancellationToken)
+        string name, Func<CancellationToken, Task> work, Func<bool> isHeld, LostTokenMonitor? monitor, CancellationToken lost,
+        CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(work);
         if (!isHeld())
-            throw new LockLostException($"The work was not started because '{name}' was already {(lost.IsCancellationRequested ? "lost" : "released")}.");
+        {
+            string state = lost.IsCancellationRequested ? "lost" : "released";
+            throw new LockLostException(LostTokenMonitor.Explain(monitor, $"The work was not started because '{name}' was already {state}."));
+        }
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(lost, cancellationToken);
         try
         {
@@ -38,6 +43,7 @@ internal static class LockProtectedWorkRunner
         // A released lock does not count as lost, because the callback is allowed to release the lock as its last step.
         bool IsLost() => !isHeld() && lost.IsCancellationRequested;
 
-        LockLostException Lost(Exception? cause) => new($"'{name}' was lost before the work ended. The work may be incomplete.", cause);
+        LockLostException Lost(Exception? cause) =>
+            new(LostTokenMonitor.Explain(monitor, $"'{name}' was lost before the work ended. The work may be incomplete."), cause);
     }
 }

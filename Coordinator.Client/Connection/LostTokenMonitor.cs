@@ -33,7 +33,11 @@ internal sealed class LostTokenMonitor : IDisposable
     private bool _isDisposed;
     private volatile GuaranteedValidityPeriod? _lifetime;
     private volatile string? _releaseReason;
+    private volatile string? _pause;
     private int _isLost;
+
+    // The last monotonic time, in ticks, at which a check found the subject valid.
+    private long _validAt;
 
     /// <summary>
     /// Creates a monitor and starts watching the deadline of the session, lock or lease in <paramref name="subject"/>.
@@ -136,6 +140,10 @@ internal sealed class LostTokenMonitor : IDisposable
             DeadlineMonitorThreads.AwaitCancelled(_lost);
     }
 
+    /// <summary>Appends the cause of the loss to an exception message, if that cause was a process pause.</summary>
+    /// <param name="monitor">The monitor, or null for a mock handle.</param>
+    public static string Explain(LostTokenMonitor? monitor, string message) => monitor?._pause is { } pause ? $"{message} {pause}" : message;
+
     /// <summary>Returns the maximum time until <see cref="Check"/> must be called again.</summary>
     public TimeSpan CheckDueIn()
     {
@@ -171,6 +179,9 @@ internal sealed class LostTokenMonitor : IDisposable
     /// </summary>
     public void Lose()
     {
+        // The application can see the loss before the client loop does, so the monitor finds the cause itself.
+        if (!IsLost)
+            _pause ??= _session?._pause ?? _session?.FindPause() ?? FindPause();
         if (Interlocked.Exchange(ref _isLost, 1) != 0)
             return;
         // Mark the session's locks as lost first, because application code is running under their protection.
@@ -200,6 +211,16 @@ internal sealed class LostTokenMonitor : IDisposable
     {
         _withSession.Unregister();
         StopTimer();
+    }
+
+    private string? FindPause()
+    {
+        DualClockTimestamp now = _clock.Now();
+        if (_lifetime is not { } lifetime || lifetime.Remaining(now) > TimeSpan.Zero)
+            return null;
+        TimeSpan gap = now.Monotonic - ClientStateMachineClock.Later(lifetime.Start.Monotonic, new TimeSpan(Volatile.Read(ref _validAt)));
+        // A lifetime can be as short as the regular interval between two checks.
+        return gap > 2 * _checkInterval ? ProcessPauseDescription.Of(Subject, lifetime, gap) : null;
     }
 
     private void CancelIsolatedToken()
@@ -269,8 +290,14 @@ internal sealed class LostTokenMonitor : IDisposable
     public void Check()
     {
         _session?.Check();
-        if (IsLost || LossDueIn(_clock.Now()) > TimeSpan.Zero)
+        if (IsLost)
             return;
+        DualClockTimestamp now = _clock.Now();
+        if (LossDueIn(now) > TimeSpan.Zero)
+        {
+            Volatile.Write(ref _validAt, now.Monotonic.Ticks);
+            return;
+        }
         Lose();
         _report(this, true);
     }

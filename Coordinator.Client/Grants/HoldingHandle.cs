@@ -147,7 +147,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     public virtual void ThrowIfLost()
     {
         if (!IsHeld)
-            throw new OperationCanceledException($"\"{Name}\" is no longer held.", LostToken);
+            throw new OperationCanceledException(LostTokenMonitor.Explain(_monitor, $"\"{Name}\" is no longer held."), LostToken);
     }
 
     /// <summary>Runs work while this handle is held.</summary>
@@ -163,7 +163,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// contains that failure.
     /// </exception>
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
-        LockProtectedWorkRunner.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
+        LockProtectedWorkRunner.RunAsync(Name, work, () => IsHeld, _monitor, LostToken, cancellationToken);
 
     /// <summary>
     /// Releases the grant and waits until the release is durable. You can call this method more than once, and also

@@ -69,12 +69,12 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     public virtual void ThrowIfLost()
     {
         if (!IsHeld)
-            throw new OperationCanceledException($"\"{Name}\" is no longer held.", LostToken);
+            throw new OperationCanceledException(LostTokenMonitor.Explain(_monitor, $"\"{Name}\" is no longer held."), LostToken);
     }
 
     /// <inheritdoc cref="HoldingHandle.RunAsync"/>
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
-        LockProtectedWorkRunner.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
+        LockProtectedWorkRunner.RunAsync(Name, work, () => IsHeld, _monitor, LostToken, cancellationToken);
 
     /// <inheritdoc cref="GroupClient.Platform"/>
     internal ISimulatedClientPlatform? Platform => _runtime?.Platform;

@@ -59,7 +59,7 @@ internal sealed partial class ClientStateMachine
         {
             if (_sessions[i] is not { IsAlive: true, Lifetime: { } lifetime } session || !lifetime.IsOver(_clock.Now))
                 continue;
-            Abandon(session, _clock.DescribePause(lifetime, "session", session.Ttl, "the SessionTtl option")
+            Abandon(session, _clock.DescribePause(session, lifetime)
                 ?? lifetime.GetEndReason(_clock.Now, "No keep-alive was confirmed before the session's deadline."));
         }
     }

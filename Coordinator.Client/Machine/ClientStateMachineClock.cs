@@ -1,5 +1,3 @@
-using Coordinator.Contracts;
-
 namespace Coordinator.Client.Machine;
 
 /// <summary>
@@ -43,16 +41,8 @@ internal sealed class ClientStateMachineClock(ClientStateMachineOptions options,
         _tickDue = TimeSpan.MaxValue;
     }
 
-    /// <summary>
-    /// Returns the reason for a loss if the process was paused just now for long enough to end the lifetime, and
-    /// otherwise null. A running client has a tick at least every two thirds of a lifetime, because it renews earlier.
-    /// </summary>
-    /// <param name="subject">The session or the lease, as the message names it.</param>
-    /// <param name="option">The setting that determines <paramref name="ttl"/>.</param>
-    public string? DescribePause(GuaranteedValidityPeriod lifetime, string subject, TimeSpan ttl, string option) => _lastStep <= lifetime.Validity * 0.7
-        ? null
-        : $"The process was paused for about {DurationFormat.Of(_lastStep)}, which is longer than the {subject}'s TTL of {DurationFormat.Of(ttl)} allows. "
-            + $"If a debugger paused it, increase {option} while you debug, for example to 00:10:00.";
+    /// <summary>Returns the reason for a loss if the process was paused just now, and otherwise null.</summary>
+    public string? DescribePause(object subject, GuaranteedValidityPeriod lifetime) => ProcessPauseDescription.Of(subject, lifetime, _lastStep);
 
     /// <summary>Records the time at which the next tick is requested.</summary>
     public TimeSpan RequestTick(TimeSpan due) => _tickDue = due;

@@ -153,7 +153,7 @@ internal sealed class LeaseManager(
         {
             if (lease.Lifetime.IsOver(clock.Now))
             {
-                string? pause = lease.IsRenewed ? clock.DescribePause(lease.Lifetime, "lease", lease.Ttl, "that TTL") : null;
+                string? pause = clock.DescribePause(lease, lease.Lifetime);
                 Abandon(lease, pause ?? lease.Lifetime.GetEndReason(clock.Now, "No renewal was confirmed before the lease's deadline."));
                 continue;
             }

@@ -97,6 +97,35 @@ public sealed class ClientFaultTests
         }
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_exceptions_of_a_lost_handle_name_a_pause_only_if_the_client_was_paused(bool isPaused)
+    {
+        await using TestCluster cluster = new();
+        CoordinatorClient client = cluster.CreateClient();
+        LockHandle held = await client.Locks.AcquireAsync("a");
+        LeaseHandle lease = await client.Leases.AcquireAsync("b", "worker", TimeSpan.FromSeconds(10));
+        Task working = held.RunAsync(lost => Task.Delay(Timeout.Infinite, lost));
+
+        if (isPaused)
+            cluster.Pause(client);
+        else
+            cluster.Disconnect(client);
+        await cluster.AdvanceAsync(OverTtl);
+        if (isPaused)
+            await cluster.ResumeAsync(client);
+
+        Exception[] ofLock =
+        [
+            await Assert.ThrowsAsync<LockLostException>(() => working),
+            await Assert.ThrowsAsync<LockLostException>(() => held.RunAsync(_ => Task.CompletedTask)),
+            Assert.Throws<OperationCanceledException>(held.ThrowIfLost),
+        ];
+        Assert.All(ofLock, e => Assert.Equal(isPaused, e.Message.Contains("increase the SessionTtl option", StringComparison.Ordinal)));
+        Assert.Equal(isPaused, Assert.Throws<OperationCanceledException>(lease.ThrowIfLost).Message.Contains("was paused", StringComparison.Ordinal));
+    }
+
     [Fact]
     public async Task Short_pause_does_not_lose_the_lock()
     {

@@ -22,13 +22,14 @@ internal sealed class InstanceSiloRunner(
     private readonly ConnectionSource _tables = database.OpenTables();
     private readonly QuietLoggerFactory _quiet = new(loggers, lifecycle.IsResettable);
     private readonly ExceptionSafeLogger _log = new(loggers.CreateLogger(InstanceLogMessages.Category));
-    private readonly ConnectionModeResolver _mode = new(options, loggers.CreateLogger(InstanceLogMessages.Category));
     private readonly TimeSpan _heartbeatTimeout = FailoverTimeouts.OfInstance(sessionTtl);
 
     // The silo of the previous mode stops in the background, because Orleans can wait for instances that have left.
     private Task _siloStopped = Task.CompletedTask;
 
     private ServerOptions Server => field ??= CreateServerOptions(InstanceFolderResolver.Choose(options, database.ConnectionString, _log));
+
+    private ConnectionModeResolver Mode => field ??= new ConnectionModeResolver(options, _log);
 
     private MissingClusterPolicy Guard => field ??= new MissingClusterPolicy(database, Server.DurabilityMarker, lifecycle.IsResettable, _log);
 
@@ -87,7 +88,7 @@ internal sealed class InstanceSiloRunner(
         try
         {
             await Guard.RepairAsync(_tables, stopping);
-            bool isThroughDatabase = await _mode.IsThroughDatabaseAsync(_tables, Guard.IsNewCluster, stopping);
+            bool isThroughDatabase = await Mode.IsThroughDatabaseAsync(_tables, Guard.IsNewCluster, stopping);
             await (isThroughDatabase ? RunThroughDatabaseAsync(lost.Token) : RunDirectlyAsync(admittedAt, lost.Token));
         }
         catch (Exception) when (!stopping.IsCancellationRequested)
