@@ -2,7 +2,6 @@ using System.Security.Cryptography;
 using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Contracts;
-using Coordinator.InApplication;
 using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 using Coordinator.Tests.Postgres;

@@ -1,6 +1,5 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
-using Coordinator.InApplication;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Orleans;
 using Coordinator.Tests.Orleans;

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Hosting;
-using Coordinator.InApplication;
 using Coordinator.Replica.Instances;
 using Coordinator.Server.Instances;
 using Coordinator.Tests.Postgres;

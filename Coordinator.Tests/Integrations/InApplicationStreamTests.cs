@@ -7,7 +7,6 @@ using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
-using Coordinator.InApplication;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Instances.Streams;

@@ -1,6 +1,4 @@
-using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.InApplication;
 using Coordinator.Replica.State;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;

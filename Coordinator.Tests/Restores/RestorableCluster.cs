@@ -10,7 +10,6 @@ using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
 using Google.Protobuf;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging.Abstractions;
 

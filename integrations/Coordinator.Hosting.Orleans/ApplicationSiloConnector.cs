@@ -1,4 +1,3 @@
-using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
 using Coordinator.Server.Hosts;
