@@ -5,7 +5,7 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Hosts;
 
-/// <summary>The background work that every process performs for the groups of its host, whatever that host is.</summary>
+/// <summary>The background work that every process performs for the groups of its host.</summary>
 /// <param name="sessionLog">Receives the messages about expired sessions.</param>
 internal sealed class GroupMaintenance(
     IReadOnlyList<GroupGateway> groups, Task<Guid> clusterId, HttpInterfaceOptions options, ILogger log, ILogger? sessionLog = null) : IAsyncDisposable

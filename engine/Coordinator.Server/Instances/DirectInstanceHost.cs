@@ -11,13 +11,13 @@ using Orleans.Configuration;
 
 namespace Coordinator.Server.Instances;
 
-/// <summary>Composes the Orleans host of an application instance that connects directly to the other instances.</summary>
-/// <param name="ending">The source that stops the host. This class cancels it when the mode changes, and disposes it.</param>
+/// <summary>Composes the Orleans host of an application instance that uses direct connections.</summary>
+/// <param name="ending">Stops the host. This class cancels it when the mode changes, and disposes it.</param>
 internal sealed class DirectInstanceHost(
     InstanceOptions options, InstanceDatabase database, ConnectionSource tables, InstanceLifecycleDriver lifecycle, ILogger log, CancellationTokenSource ending)
     : IAsyncDisposable
 {
-    /// <summary>The first port to try. It differs from Orleans' default, which the application's own silo might need.</summary>
+    /// <summary>The first port to try. The application's own silo might need Orleans' default port.</summary>
     private const int FirstPort = 17_400;
 
     private DataFolder? _folder;

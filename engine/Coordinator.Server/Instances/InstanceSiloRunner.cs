@@ -14,7 +14,7 @@ namespace Coordinator.Server.Instances;
 /// Performs the attempts of an <see cref="InstanceLifecycle"/>. Each attempt checks the database, and runs one host in
 /// the cluster's current connection mode.
 /// </summary>
-/// <param name="sessionTtl">The session TTL of the application's client. A short TTL speeds up failure detection.</param>
+/// <param name="sessionTtl">The TTL of the application's client. A short TTL speeds up failure detection.</param>
 internal sealed class InstanceSiloRunner(
     InstanceOptions options, HttpInterfaceOptions interfaces, TimeSpan sessionTtl, InstanceDatabase database, InstanceLifecycleDriver lifecycle,
     InstanceAvailabilityTracker availability, ILoggerFactory loggers, CancellationToken stopping) : IAsyncDisposable

@@ -61,7 +61,7 @@ internal sealed class PrimaryStreamConnector(
         });
     }
 
-    /// <summary>Reports that this silo was declared dead. The connector keeps working until the next silo starts.</summary>
+    /// <summary>Reports that this silo was declared dead. Streams still work until the next silo starts.</summary>
     public void OnDeclaredDead()
     {
         string[] survivors = [.. silos.GetActiveSilos().Where(silo => !silo.Equals(silos.SiloAddress)).Select(RouteTo)];

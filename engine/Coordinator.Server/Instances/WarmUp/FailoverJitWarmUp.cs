@@ -15,8 +15,8 @@ namespace Coordinator.Server.Instances.WarmUp;
 /// compiling it during the first takeover can take so long on a busy machine that healthy sessions expire.
 /// </summary>
 /// <remarks>
-/// Invariants: nothing waits for the warm-up. It uses no table, and it logs only its own failure. It runs only while the
-/// instance follows a primary, because it would otherwise take half of a small CPU quota from a start or a takeover.
+/// Invariants: nothing waits for the warm-up. It uses no table, and it logs only its own failure. It runs only while
+/// the instance follows a primary. Otherwise, it would take half of a small CPU quota from a start or a takeover.
 /// </remarks>
 internal static class FailoverJitWarmUp
 {
