@@ -14,10 +14,11 @@ internal sealed class UserProcess : IDisposable
 
     /// <summary>Starts a test program in its own process.</summary>
     /// <param name="address">The server address, followed by any other arguments on separate lines.</param>
-    public static UserProcess Start(string program, string address)
+    /// <param name="assembly">The assembly that contains the program, or null for the test assembly.</param>
+    public static UserProcess Start(string program, string address, string? assembly = null)
     {
-        string tests = typeof(UserProcess).Assembly.Location;
-        return new UserProcess(Process.Start(new ProcessStartInfo("dotnet", [tests, program, address])
+        assembly ??= typeof(UserProcess).Assembly.Location;
+        return new UserProcess(Process.Start(new ProcessStartInfo("dotnet", [assembly, program, address])
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,

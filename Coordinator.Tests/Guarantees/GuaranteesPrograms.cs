@@ -1,13 +1,11 @@
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
-using Coordinator.InApplication;
 using Coordinator.Tests.Guarantees.Deployments;
 using Coordinator.Tests.Integrations;
-using Microsoft.AspNetCore.Builder;
+using Coordinator.Tests.Upgrade;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Guarantees;
 
@@ -15,7 +13,6 @@ namespace Coordinator.Tests.Guarantees;
 internal static class GuaranteesPrograms
 {
     public const string Holder = "failing-holder";
-    public const string WebApp = "serving-instance";
     public const string PausedLock = "shop/paused";
     public const string KilledLock = "shop/killed";
 
@@ -38,22 +35,6 @@ internal static class GuaranteesPrograms
         await HoldLocksAsync(instance.Services.GetRequiredService<CoordinatorClient>());
     }
 
-    /// <summary>Runs an application instance that serves remote clients under /coordinator.</summary>
-    public static async Task ServeAsync(string connectionString, string folder, string host, string url)
-    {
-        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.AddFilter("Microsoft", LogLevel.Warning).AddFilter("Orleans", LogLevel.Warning);
-        builder.Services.AddAuthorization();
-        Register(builder, connectionString, folder, host);
-        await using WebApplication app = builder.Build();
-        app.Urls.Add(url);
-        app.MapCoordinator().AllowAnonymous();
-        await app.StartAsync();
-        // The input closes if the test process dies.
-        await await Task.WhenAny(app.WaitForShutdownAsync(), Task.Factory.StartNew(
-            Console.ReadLine, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
-    }
-
     public static HostApplicationBuilder CreateBuilder(string connectionString, string folder, string host, Action<CoordinatorClientOptions>? configure = null)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
@@ -62,14 +43,14 @@ internal static class GuaranteesPrograms
         return builder;
     }
 
-    private static void Register(IHostApplicationBuilder builder, string connectionString, string folder, string host)
+    public static void Register(IHostApplicationBuilder builder, string connectionString, string folder, string host)
     {
-        builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString)]);
         if (host != nameof(DeploymentKind.OwnSilos))
         {
-            builder.AddCoordinator("shop", options => (options.DataFolder, options.Connections) = (folder, Enum.Parse<InstanceConnections>(host)));
+            ServingInstanceProgram.AddCoordinator(builder, connectionString, folder, host);
             return;
         }
+        builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString)]);
         InSiloTests.UseSilo(builder, folder);
         builder.UseOrleans(silo => silo.UseCoordinatorMembership());
     }

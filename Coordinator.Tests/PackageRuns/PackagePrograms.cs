@@ -48,8 +48,8 @@ internal static class PackagePrograms
             case (GuaranteesPrograms.Holder, [var connectionString, var folder, var host]):
                 GuaranteesPrograms.HoldAsync(connectionString, folder, host).GetAwaiter().GetResult();
                 return true;
-            case (GuaranteesPrograms.WebApp, [var connectionString, var folder, var host, var url]):
-                GuaranteesPrograms.ServeAsync(connectionString, folder, host, url).GetAwaiter().GetResult();
+            case (Upgrade.ServingInstanceProgram.Name, var arguments):
+                Upgrade.ServingInstanceProgram.RunAsync(arguments, GuaranteesPrograms.Register).GetAwaiter().GetResult();
                 return true;
             case ("starving", [var connectionString, var folder]):
                 StarvingInstance.Run(connectionString, folder);

@@ -49,7 +49,9 @@ internal sealed class EarlierVersionBuild
     /// <summary>The reason why the release cannot be built, or null if it can.</summary>
     public string? SkipReason => _obstacle.Value;
 
-    private static string LoadSource => Path.Combine(RepositoryRoot.Path, "Coordinator.Tests", "Upgrade", "LoadProgram.cs");
+    private static IEnumerable<string> ProgramSources =>
+        from name in (string[])[nameof(LoadProgram), nameof(ServingInstanceProgram)]
+        select Path.Combine(RepositoryRoot.Path, "Coordinator.Tests", "Upgrade", $"{name}.cs");
 
     /// <summary>The path of the marker file that is written after each successful build.</summary>
     private string Marker => Path.Combine(_folder, "complete");
@@ -63,7 +65,7 @@ internal sealed class EarlierVersionBuild
     /// <summary>Returns the folder that contains Coordinator.Silo.dll.</summary>
     public Task<string> FolderAsync() => OutputOfAsync("Coordinator.Silo");
 
-    /// <summary>Returns the path of the assembly that runs <see cref="LoadProgram"/>.</summary>
+    /// <summary>Returns the assembly of <see cref="LoadProgram"/> and <see cref="ServingInstanceProgram"/>.</summary>
     public async Task<string> LoadProgramAsync() => Path.Combine(await OutputOfAsync(LoadProject), $"{LoadProject}.dll");
 
     private async Task<string> OutputOfAsync(string project)
@@ -81,7 +83,7 @@ internal sealed class EarlierVersionBuild
         string source = Path.Combine(_folder, "source");
         if (!File.Exists(Marker))
             await ExtractAsync(source);
-        else if (this == FirstRelease || File.GetLastWriteTimeUtc(Marker) > File.GetLastWriteTimeUtc(LoadSource))
+        else if (this == FirstRelease || File.GetLastWriteTimeUtc(Marker) > ProgramSources.Max(File.GetLastWriteTimeUtc))
             return;
 
         // Do not treat warnings as errors, because a newer compiler may warn about the old code. The shared compiler
@@ -116,14 +118,21 @@ internal sealed class EarlierVersionBuild
     }
 
     /// <summary>
-    /// Adds a project that compiles <see cref="LoadProgram"/> to the release's sources. The project references the
+    /// Adds a project that compiles the test programs to the release's sources. The project references the
     /// server, so one build produces the server, the client and the application instance.
     /// </summary>
     private static async Task<string[]> AddLoadProjectAsync(string source)
     {
         string project = Directory.CreateDirectory(Path.Combine(source, LoadProject)).FullName;
-        await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), $"await {typeof(LoadProgram).FullName}.RunAsync(args[1].Split('\\n'));");
-        await File.WriteAllTextAsync(Path.Combine(project, "LoadProgram.cs"), await File.ReadAllTextAsync(LoadSource));
+        await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), """
+            using Coordinator.Tests.Upgrade;
+            string[] lines = args[1].Split('\n');
+            await (args[0] == ServingInstanceProgram.Name
+                ? ServingInstanceProgram.RunAsync(lines, ServingInstanceProgram.AddCoordinator)
+                : LoadProgram.RunAsync(lines));
+            """);
+        foreach (string file in ProgramSources)
+            File.Copy(file, Path.Combine(project, Path.GetFileName(file)), overwrite: true);
         await File.WriteAllTextAsync(Path.Combine(project, $"{LoadProject}.csproj"), """
             <Project Sdk="Microsoft.NET.Sdk">
               <PropertyGroup><OutputType>Exe</OutputType></PropertyGroup>

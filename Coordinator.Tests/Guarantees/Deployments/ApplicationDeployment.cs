@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Coordinator.Client;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Upgrade;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 
@@ -11,7 +12,8 @@ namespace Coordinator.Tests.Guarantees.Deployments;
 /// An application that hosts Coordinator. One instance is a process that can fail, and each client belongs to another
 /// instance in the test process. Invariant: the process runs alone between tests, and therefore leads when one starts.
 /// </summary>
-internal sealed class ApplicationDeployment(DeploymentKind kind) : Deployment
+/// <param name="release">The release that the process runs, or null for this build.</param>
+internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionBuild? release = null) : Deployment
 {
     private readonly TestSiloFolder _home = new();
     private readonly List<IHost> _instances = [];
@@ -80,7 +82,8 @@ internal sealed class ApplicationDeployment(DeploymentKind kind) : Deployment
     {
         if (_process is null)
         {
-            _process = UserProcess.Start(GuaranteesPrograms.WebApp, $"{_route!.ConnectionString}\n{_home.Folder}\n{kind}\n{_home.Address}");
+            string? assembly = release is null ? null : await release.LoadProgramAsync();
+            _process = UserProcess.Start(ServingInstanceProgram.Name, $"{_route!.ConnectionString}\n{_home.Folder}\n{kind}\n{_home.Address}", assembly);
             _exit = _process.FollowAsync(_log.Enqueue);
         }
         Assert.False(_exit.IsCompleted, "The instance exited unexpectedly.");

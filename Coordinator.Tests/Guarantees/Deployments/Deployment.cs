@@ -1,6 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Postgres;
+using Coordinator.Tests.Upgrade;
 
 namespace Coordinator.Tests.Guarantees.Deployments;
 
@@ -26,9 +27,13 @@ internal abstract class Deployment : IAsyncDisposable
     /// <summary>The addresses for remote clients, starting with the leader's.</summary>
     protected abstract string[] Urls { get; }
 
-    public static Deployment Create(DeploymentKind kind) => kind is DeploymentKind.Direct or DeploymentKind.ThroughDatabase or DeploymentKind.OwnSilos
-        ? new ApplicationDeployment(kind)
-        : new ServerDeployment(kind);
+    public static Deployment Create(DeploymentKind kind) => kind switch
+    {
+        DeploymentKind.Direct or DeploymentKind.ThroughDatabase or DeploymentKind.OwnSilos => new ApplicationDeployment(kind),
+        DeploymentKind.MixedDirect => new ApplicationDeployment(DeploymentKind.Direct, EarlierVersionBuild.PreviousRelease),
+        DeploymentKind.MixedThroughDatabase => new ApplicationDeployment(DeploymentKind.ThroughDatabase, EarlierVersionBuild.PreviousRelease),
+        _ => new ServerDeployment(kind),
+    };
 
     public abstract Task StartAsync();
 

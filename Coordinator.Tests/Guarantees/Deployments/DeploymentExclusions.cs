@@ -16,7 +16,7 @@ internal static class DeploymentExclusions
             "No other server can take over."),
         (
             [nameof(DeploymentContract.All_processes_restart_without_the_first_database)],
-            [SharedDatabase, SingleServer, EmbeddedHost, Direct, ThroughDatabase, OwnSilos],
+            [SharedDatabase, SingleServer, EmbeddedHost, Direct, ThroughDatabase, OwnSilos, MixedDirect, MixedThroughDatabase],
             "The deployment has only one database."),
     ];
 

@@ -16,7 +16,7 @@ public sealed class DeploymentExclusionsTests
         where test.IsDefined(typeof(FactAttribute), inherit: false)
         orderby test.MetadataToken
         from exclusion in DeploymentExclusions.All.Where(row => row.Events.Contains(test.Name)).DefaultIfEmpty((Events: [], Deployments: [], Reason: ""))
-        select new[] { test.Name.Replace('_', ' '), string.Join(", ", exclusion.Deployments.Select(Describe)), exclusion.Reason });
+        select new[] { test.Name.Replace('_', ' '), string.Join(", ", exclusion.Deployments.Select(Describe).Distinct()), exclusion.Reason });
 
     private static string Describe(DeploymentKind kind) => kind switch
     {
@@ -26,6 +26,7 @@ public sealed class DeploymentExclusionsTests
         DeploymentKind.ClusterHost => "the `Cluster` host",
         DeploymentKind.EmbeddedHost => "the `Embedded` host",
         DeploymentKind.OwnSilos => "your own silos",
+        DeploymentKind.MixedDirect or DeploymentKind.MixedThroughDatabase => "instances of two versions",
         _ => $"`{kind}` instances",
     };
 }

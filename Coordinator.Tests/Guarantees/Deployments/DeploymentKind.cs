@@ -11,4 +11,10 @@ public enum DeploymentKind
     Direct,
     ThroughDatabase,
     OwnSilos,
+
+    /// <summary><see cref="Direct"/> instances whose primary runs the previous release.</summary>
+    MixedDirect,
+
+    /// <summary><see cref="ThroughDatabase"/> instances whose primary runs the previous release.</summary>
+    MixedThroughDatabase,
 }

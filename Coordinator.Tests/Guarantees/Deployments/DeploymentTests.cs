@@ -26,4 +26,10 @@ public static class DeploymentTests
 
     [Trait("Category", "Extended"), Trait("Category", "Availability"), Trait("Category", "Long"), Trait("Category", "Processes")]
     public sealed class OwnSilos(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+
+    [Trait("Category", "Extended"), Trait("Category", "Availability"), Trait("Category", "Long"), Trait("Category", "Processes")]
+    public sealed class MixedDirect(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
+
+    [Trait("Category", "Extended"), Trait("Category", "Availability"), Trait("Category", "Long"), Trait("Category", "Processes")]
+    public sealed class MixedThroughDatabase(DeploymentFixture fixture, ITestOutputHelper output) : DeploymentContract(fixture, output);
 }
