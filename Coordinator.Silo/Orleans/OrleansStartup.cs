@@ -1,5 +1,6 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
+using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
@@ -53,7 +54,8 @@ internal static class OrleansStartup
                 await membership.OpenAsync(log, cancellationToken);
                 return await AutomaticOrleansTlsSetup.SecureAsync(membership.Original.Source, connectionString, options, log, cancellationToken);
             }
-            await using ConnectionSource tables = await OrleansHost.OpenTablesAsync(connectionString, log, cancellationToken);
+            await using ConnectionSource tables = new(connectionString, login: null, ConnectionProfile.Tables);
+            await OrleansTables.InstallAsync(tables, cancellationToken, log);
             if (await AdoNetMembershipTableSealer.IsSealedAsync(tables, options.Orleans.ClusterId, cancellationToken))
             {
                 throw new StartupException(

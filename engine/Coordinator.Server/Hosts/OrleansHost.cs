@@ -3,9 +3,7 @@ using System.Net.Sockets;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Startup;
-using Coordinator.Peers.Storage;
 using Coordinator.Server.Access;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
@@ -63,22 +61,6 @@ internal sealed class OrleansHost : OrleansGroupsHost
         uint id = SecretKey.IdOfFirst(keys);
         _host.Services.GetRequiredService<LocalSiloCapabilityReporter>().SecretKey = () => id;
         _host.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.SecretKeys = keys;
-    }
-
-    /// <summary>Creates Orleans' tables if they are missing. The caller disposes the data source.</summary>
-    public static async Task<ConnectionSource> OpenTablesAsync(string connectionString, ILogger log, CancellationToken cancellationToken)
-    {
-        ConnectionSource tables = new(connectionString, login: null, ConnectionProfile.Tables);
-        try
-        {
-            await OrleansTables.InstallAsync(tables, cancellationToken, log);
-            return tables;
-        }
-        catch
-        {
-            await tables.DisposeAsync();
-            throw;
-        }
     }
 
     /// <summary>Starts an Orleans silo that hosts Raft peers.</summary>

@@ -4,7 +4,6 @@ using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Server.Orleans;
 using Npgsql;
-using Orleans;
 using Orleans.Runtime;
 
 namespace Coordinator.Server.Instances;
@@ -15,11 +14,10 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <remarks>Invariant: only the activation that has the peer's epoch can write a heartbeat.</remarks>
 internal sealed class WriterHeartbeat(TimeSpan interval, OrleansRaftGroupList groups, ILocalSiloDetails silo, ILoggerFactory loggers)
-    : ILifecycleParticipant<ISiloLifecycle>
+    : SiloThread("Coordinator heartbeat")
 {
     private readonly string _key = InstanceKeyTable.WriterHeartbeatKey(silo.SiloAddress);
     private readonly ILogger _log = new ExceptionSafeLogger(loggers.CreateLogger<WriterHeartbeat>());
-    private readonly TaskCompletionSource _stopping = new();
     private long _writtenAt;
 
     /// <summary>Whether this instance is the primary, and its last heartbeat was written on time.</summary>
@@ -30,24 +28,11 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansRaftGroupList gr
 
     private PeerLoop? Leader => groups.Gateways[0].Leader();
 
-    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
-        nameof(WriterHeartbeat), ServiceLifecycleStage.Active,
-        _ =>
-        {
-            new Thread(Run) { IsBackground = true, Name = "Coordinator heartbeat" }.UnsafeStart();
-            return Task.CompletedTask;
-        },
-        _ =>
-        {
-            _stopping.TrySetResult();
-            return Task.CompletedTask;
-        });
-
-    private void Run()
+    protected override void Run(Task stopping)
     {
         long startedAt = Stopwatch.GetTimestamp();
         // A heartbeat that has timed out is repeated immediately.
-        while (!_stopping.Task.Wait(Math.Max(0, (int)(interval - Stopwatch.GetElapsedTime(startedAt)).TotalMilliseconds)))
+        while (!stopping.Wait(Math.Max(0, (int)(interval - Stopwatch.GetElapsedTime(startedAt)).TotalMilliseconds)))
         {
             startedAt = Stopwatch.GetTimestamp();
             try

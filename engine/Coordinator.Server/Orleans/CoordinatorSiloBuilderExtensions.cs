@@ -64,7 +64,6 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.PostConfigureAll<SystemTextJsonGrainStorageSerializerOptions>(
             json => json.JsonSerializerOptions.Converters.Add(new FencedStateJsonConverter()));
         builder.Services.AddSingleton<SiloStoppingSignal>();
-        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(services => services.GetRequiredService<SiloStoppingSignal>());
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, EncryptionKeyIdInitializer>();
         builder.Services.AddSingleton<IGrainGateway, GatewayForGrainCallers>();

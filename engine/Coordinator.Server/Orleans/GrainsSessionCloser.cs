@@ -39,6 +39,7 @@ internal sealed class GrainsSessionCloser(
     /// </summary>
     private async Task DrainAsync()
     {
+        // Signal before grains are deactivated, because the silo waits for their pending calls.
         await ending.BeginAsync();
         await Task.WhenAll(Factories.Select(grains => grains.DrainAsync(IsAlone)));
     }

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Coordinator.Grains;
 using Coordinator.Peers.Threads;
 using Coordinator.Replica;
-using Orleans;
 using Orleans.Runtime;
 
 namespace Coordinator.Server.Instances.Streams;
@@ -15,34 +14,20 @@ namespace Coordinator.Server.Instances.Streams;
 internal sealed class FallbackPrimaryLocator(
     PrimaryStreamConnector route, InstanceHeartbeatExchanger heartbeat, OrleansRaftGroupList groups, RemotePeerReports reports,
     LocalSiloCapabilityReporter limits, PeerDatabases databases, ILocalSiloDetails silo, ILoggerFactory loggers)
-    : ILifecycleParticipant<ISiloLifecycle>
+    : SiloThread("Coordinator route")
 {
     /// <summary>How long a silo waits for the first report of the primary instance.</summary>
     private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
 
     private readonly ILogger _log = new ExceptionSafeLogger(loggers.CreateLogger<FallbackPrimaryLocator>());
-    private readonly TaskCompletionSource _stopping = new();
 
     // A reactivation needs the same connection, and must not wait for a lookup.
     private bool RunsPeer => groups[0].Peers.Any(peer => peer.Status.Service != ServiceState.Stopped);
 
-    public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
-        nameof(FallbackPrimaryLocator), ServiceLifecycleStage.Active,
-        _ =>
-        {
-            new Thread(Run) { IsBackground = true, Name = "Coordinator route" }.UnsafeStart();
-            return Task.CompletedTask;
-        },
-        _ =>
-        {
-            _stopping.TrySetResult();
-            return Task.CompletedTask;
-        });
-
-    private void Run()
+    protected override void Run(Task stopping)
     {
         long readyAt = Stopwatch.GetTimestamp();
-        while (!_stopping.Task.Wait(heartbeat.Interval / 2))
+        while (!stopping.Wait(heartbeat.Interval / 2))
         {
             try
             {
