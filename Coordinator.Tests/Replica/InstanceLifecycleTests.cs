@@ -43,6 +43,25 @@ public sealed class InstanceLifecycleTests
         Assert.Equal(0, RunAttempt(DeclaredDead, seconds: 11));
     }
 
+    [Theory]
+    [InlineData(0, 1, true)]
+    [InlineData(20, 1, true)]
+    [InlineData(20, 6, false)]
+    public void An_instance_resigns_after_three_short_peer_runs_regardless_of_the_load_time(int loadSeconds, int runSeconds, bool resigns)
+    {
+        Guid own = Guid.NewGuid();
+        InstanceObservation seen = new(own, Primary: own, IsPrimaryConnected: true, HasPrimaryFailed: false);
+        StartHost();
+
+        for (int run = 1; run <= 3; run++)
+        {
+            Assert.Equal(InstanceStep.StartPeers, _machine.Next(_now, seen));
+            _machine.OnPeersStarted(_now += TimeSpan.FromSeconds(loadSeconds));
+            InstanceStep step = _machine.Next(_now += TimeSpan.FromSeconds(runSeconds), seen with { PeerFailure = "stopped" });
+            Assert.Equal(resigns && run == 3 ? InstanceStep.Resign : InstanceStep.StopPeers, step);
+        }
+    }
+
     [Fact]
     public void Requests_wait_for_the_first_start_and_for_two_seconds_after_it()
     {

@@ -221,8 +221,10 @@ internal sealed class InstanceLifecycle(bool isResettable)
     /// <summary>Records that <see cref="InstanceStep.Claim"/> has written the given address.</summary>
     public void OnClaimed(Guid address) => Claimed = address;
 
-    public void OnPeersStarted()
+    /// <summary>Records that the peers run. The time to load their state does not count as part of that run.</summary>
+    public void OnPeersStarted(TimeSpan now)
     {
+        _peersStartedAt = now;
         if (HasHost)
             Enter(InstanceState.Primary);
     }
@@ -258,7 +260,6 @@ internal sealed class InstanceLifecycle(bool isResettable)
         }
         if (!(isOwn || isFree) || now < _claimsFrom)
             return Enter(InstanceState.Searching);
-        _peersStartedAt = now;
         return Enter(InstanceState.TakingOver, isOwn ? InstanceStep.StartPeers : InstanceStep.Claim);
     }
 

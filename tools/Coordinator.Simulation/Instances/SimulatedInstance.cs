@@ -279,7 +279,7 @@ internal sealed class SimulatedInstance : ILocalServer
                 _world.Events.After(_random.Below(2_000L), Peer.Kill);
             Gateway.Route(new SimulatedInstanceLink(this, this, latencyUs: 0, isConnected: () => true));
         }
-        _lifecycle.OnPeersStarted();
+        _lifecycle.OnPeersStarted(Now);
     }
 
     private void Resign()

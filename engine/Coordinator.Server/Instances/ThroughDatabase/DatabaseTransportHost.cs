@@ -199,7 +199,7 @@ internal sealed class DatabaseTransportHost : SiloHost
         try
         {
             await _router.StartPeersAsync(_database, _stopping.Token);
-            _lifecycle.Apply((machine, _) => machine.OnPeersStarted());
+            _lifecycle.Apply((machine, now) => machine.OnPeersStarted(now));
         }
         catch (Exception e) when (!IsEmptied(e) && ToStartupException(e, _database.ConnectionString) is { } explained)
         {
