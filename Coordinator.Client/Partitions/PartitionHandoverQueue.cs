@@ -8,7 +8,7 @@ namespace Coordinator.Client.Partitions;
 /// <remarks>A running member has no deadline, because stopping a partition early would only leave it unowned.</remarks>
 internal sealed class PartitionHandoverQueue(TimeSpan timeout)
 {
-    /// <summary>If the awaited locks of a service do not change for this long, no successor is taking any.</summary>
+    /// <summary>A stopping member ends its wait if the awaited locks do not change for this long.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
@@ -36,7 +36,7 @@ internal sealed class PartitionHandoverQueue(TimeSpan timeout)
         _waiting.Clear();
     }
 
-    /// <summary>Reports the partitions whose locks have a waiter, or null if they could not be read.</summary>
+    /// <summary>Reports the partitions whose locks have a waiter, or null if the cluster does not list them.</summary>
     public void Observed(IReadOnlySet<string>? awaited, TimeSpan now)
     {
         (_isPolling, _pollAt) = (false, now + PollInterval);
@@ -54,10 +54,13 @@ internal sealed class PartitionHandoverQueue(TimeSpan timeout)
     /// <summary>Returns the partitions to stop now.</summary>
     public string[] Advance(TimeSpan now, List<PartitionMemberAction> steps)
     {
+        NextDue = TimeSpan.MaxValue;
         if (_isStopping)
+        {
             _endsAt ??= now + timeout;
-        _stallsAt ??= now + StallTimeout;
-        NextDue = _endsAt < _stallsAt ? _endsAt.Value : _stallsAt.Value;
+            _stallsAt ??= now + StallTimeout;
+            NextDue = _endsAt < _stallsAt ? _endsAt.Value : _stallsAt.Value;
+        }
         if (NextDue <= now)
             Flush();
         if (_waiting.Count == 0)

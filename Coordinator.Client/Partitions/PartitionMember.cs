@@ -248,6 +248,9 @@ internal sealed class PartitionMember
         catch (Exception e) when (IsRequestFailure(e))
         {
             Report(e);
+            // No successor can acquire a lock during an outage. A rejection, however, might be permanent.
+            if (e is TimeoutException || (e is CoordinatorException failure && ErrorCodeClassifier.IsTransient(failure.Code)))
+                awaited = [];
         }
         Input(now => _machine.Owner.Handovers.Observed(awaited, now));
     }

@@ -189,6 +189,9 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             _failing.Expire(_slots.Keys, now);
         while (NextTimer <= now)
             OnTimer(_timed[_timers.Min.Number], now);
+        // A full member requests no locks, so two full members that exchange partitions would wait for each other.
+        if (_slots.Count - Overdue > settings.MaxPartitions)
+            Handovers.Flush();
         foreach (string partition in Handovers.Advance(now, _steps))
         {
             if (_slots.GetValueOrDefault(partition) is { Unwanted: { } reason } leaving)

@@ -48,6 +48,45 @@ public sealed class PartitionHandoverTests
         await both.WaitAsync(TimeSpan.FromMinutes(1));
     }
 
+    [Theory]
+    [InlineData("successor")]
+    [InlineData("cluster")]
+    public async Task A_running_member_keeps_its_partitions_while_a_move_cannot_proceed(string unavailable)
+    {
+        await using TestCluster cluster = new();
+        using CancellationTokenSource stop = new();
+        CoordinatorClient successor = cluster.CreateClient("successor", options => options.SessionTtl = 60 * Second);
+        Task first = RunAsync(cluster, cluster.CreateClient("owner", options => options.SessionTtl = 60 * Second), 4, stop.Token);
+        await cluster.AdvanceAsync(Second);
+        Task second = RunAsync(cluster, successor, 4, stop.Token);
+        await cluster.AdvanceAsync(Second);
+        cluster.Disconnect(successor);
+        await cluster.AdvanceAsync(3 * Second);
+
+        if (unavailable == "cluster")
+            cluster.CrashAll();
+        await cluster.AdvanceAsync(15 * Second);
+        Assert.Empty(_stoppedAt);
+
+        cluster.Restart();
+        cluster.Reconnect(successor);
+        await cluster.AdvanceAsync(10 * Second);
+        Assert.Equal("owner:2 successor:2", await CountsAsync(successor));
+        await stop.CancelAsync();
+        await cluster.AdvanceAsync(Second);
+        await Task.WhenAll(first, second).WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    [Fact]
+    public void A_full_member_makes_room_without_waiting_for_a_successor()
+    {
+        PartitionOwnershipStateMachine owner = OwnerOfPartitionZero();
+
+        owner.Assign(PartitionSet.OfCount(2), ["1"]);
+
+        Assert.Contains(new PartitionMemberAction.Cancel("0"), Advance(owner));
+    }
+
     // An exiting instance can be the primary instance, and a partition that moves as it stops would await the takeover.
     [Theory]
     [InlineData("exits", 5)]
@@ -170,6 +209,24 @@ public sealed class PartitionHandoverTests
             queue.Observed(new HashSet<string> { $"{seconds}" }, seconds * Second);
         }
         Assert.Equal(stopsAt + 20, seconds);
+    }
+
+    private static PartitionOwnershipStateMachine OwnerOfPartitionZero()
+    {
+        PartitionOwnershipStateMachine owner = new(new PartitionMemberSettings { HandoverTimeout = 20 * Second, MaxPartitions = 1 });
+        owner.Assign(PartitionSet.OfCount(2), ["0"]);
+        Advance(owner);
+        owner.Acquired("0", TimeSpan.Zero);
+        owner.Started("0");
+        Advance(owner);
+        return owner;
+    }
+
+    private static List<PartitionMemberAction> Advance(PartitionOwnershipStateMachine owner)
+    {
+        List<PartitionMemberAction> steps = [];
+        owner.Advance(TimeSpan.Zero, steps);
+        return steps;
     }
 
     private static async Task<string> CountsAsync(CoordinatorClient reader) =>
