@@ -163,6 +163,12 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             Release(slot, slot.Reason);
             return;
         }
+        // Only running work has a reason to wait for a successor.
+        if (slot.Unwanted is { } reason)
+        {
+            Release(slot, reason);
+            return;
+        }
         if (slot.Failures == 0)
             slot.FailingSince = now;
         slot.Phase = hasFailed ? Phase.RestartDelay : Phase.Done;

@@ -87,6 +87,18 @@ public sealed class PartitionHandoverTests
         Assert.Contains(new PartitionMemberAction.Cancel("0"), Advance(owner));
     }
 
+    [Fact]
+    public void Work_that_fails_while_it_awaits_a_successor_is_released_instead_of_restarted()
+    {
+        PartitionOwnershipStateMachine owner = OwnerOfPartitionZero();
+        owner.Stop();
+        Advance(owner);
+
+        owner.Ended("0", hasFailed: true, TimeSpan.Zero);
+
+        Assert.Equal([new PartitionMemberAction.Release("0", PartitionStopReason.Stopping)], Advance(owner));
+    }
+
     // An exiting instance can be the primary instance, and a partition that moves as it stops would await the takeover.
     [Theory]
     [InlineData("exits", 5)]

@@ -7,6 +7,7 @@ using Coordinator.Tests.Integrations.Jobs;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
@@ -48,6 +49,29 @@ public sealed class PartitionedServiceTests() : JobTest(TimeSpan.FromMinutes(1))
                 return new MemoryStream();
             });
         }
+    }
+
+    [Fact]
+    public async Task Work_that_the_shutdown_cancels_before_its_handover_has_not_failed()
+    {
+        TaskCompletionSource dependency = new(TaskCreationOptions.RunContinuationsAsynchronously), handover = new();
+        _work = (_, _) => dependency.Task;
+        JobInstance one = await StartServiceAsync("one", options => options.PartitionCount = 1);
+        IHostApplicationLifetime lifetime = one.Services.GetRequiredService<IHostApplicationLifetime>();
+        // The latest callback runs first, and therefore delays the handover.
+        using CancellationTokenRegistration delay = lifetime.ApplicationStopping.Register(() =>
+        {
+            dependency.SetCanceled();
+            handover.Task.Wait(TimeSpan.FromMinutes(1));
+        });
+
+        Task stopping = Task.Factory.StartNew(lifetime.StopApplication, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        await Assert.ThrowsAsync<TaskCanceledException>(() => dependency.Task);
+        await Cluster.AdvanceAsync(Settle);
+        handover.SetResult();
+        await stopping;
+
+        Assert.DoesNotContain(one.Log.Lines, line => line.Level >= LogLevel.Warning || line.Id == 4667);
     }
 
     [Fact]

@@ -189,10 +189,21 @@ internal sealed class PartitionedServiceRunner<TService>(
         // Safety rule 31: the lock can be lost during the wait for the start.
         partition.ThrowIfLost();
         using BackgroundWorkExecution execution = new("partition", state.Name, partition.Name, partition, _partitionLog);
-        await execution.RunAsync(
-            scopes, Current.Scopes, scope => scope.GetRequiredService<TService>(), service => service.RunAsync(partition, stopping), stopping);
-        if (!stopping.IsCancellationRequested)
+        await execution.RunAsync(scopes, Current.Scopes, scope => scope.GetRequiredService<TService>(), RunServiceAsync, stopping);
+        if (!stopping.IsCancellationRequested && !lifetime.ApplicationStopping.IsCancellationRequested)
             PartitionLog.Returned(_partitionLog, partition.Name, state.Name);
+
+        async Task RunServiceAsync(TService service)
+        {
+            try
+            {
+                await service.RunAsync(partition, stopping);
+            }
+            catch (Exception e) when (lifetime.ApplicationStopping.IsCancellationRequested && StopExceptionClassifier.IsOrderly(e))
+            {
+                // The shutdown can cancel a dependency of the work before the handover cancels the work itself.
+            }
+        }
     }
 
     private void Report(PartitionMemberEvent reported)
