@@ -58,7 +58,7 @@ internal sealed class PartitionMember
     public void SetNames(IEnumerable<string> names) => Set(PartitionSet.OfNames(_service, names));
 
     /// <inheritdoc cref="PartitionOwnershipStateMachine.Started"/>
-    public void Started(string partition) => Input(_ => _machine.Owner.Started(partition));
+    public void Started(string partition) => Input(now => _machine.Owner.Started(partition, now));
 
     /// <inheritdoc cref="PartitionMemberStateMachine.EndHandover"/>
     public void EndHandover() => Input(_ => _machine.EndHandover());

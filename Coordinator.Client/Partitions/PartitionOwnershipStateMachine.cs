@@ -14,9 +14,6 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
     // Leaves most of the client's request window to the application.
     private const int MaxAcquires = 256;
 
-    // An acquire makes the previous owner stop, so a member requests only what a host can start within a second.
-    private const int MaxUnstarted = 128;
-
     private readonly Dictionary<string, Slot> _slots = [];
     private readonly Queue<Slot> _toAcquire = new();
     private readonly Queue<Slot> _toMove = new();
@@ -28,7 +25,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
     private readonly List<PartitionMemberAction> _steps = [];
     private readonly Queue<Slot> _toCancel = new();
     private readonly HashSet<ulong> _blocked = [];
-    private readonly HashSet<string> _unstarted = [];
+    private readonly PartitionStartWindow _unstarted = new();
     private bool _isBlockedChanged;
     private long _lastNumber;
     private int _acquires;
@@ -66,7 +63,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
 
     private bool IsPaced => settings.HandoverTimeout > TimeSpan.Zero;
 
-    private bool CanAcquire => IsPaced ? _acquires + _unstarted.Count < MaxUnstarted : _acquires < MaxAcquires;
+    private bool CanAcquire => _acquires < (IsPaced ? _unstarted.MaxAcquires : MaxAcquires);
 
     private TimeSpan NextTimer => _timers.Count > 0 && _timers.Min.At < _failing.NextDue ? _timers.Min.At : _failing.NextDue;
 
@@ -119,12 +116,13 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
     }
 
     /// <summary>Reports that the work has left the host's queue of starts.</summary>
-    public void Started(string partition) => _unstarted.Remove(partition);
+    public void Started(string partition, TimeSpan now) => _unstarted.Started(partition, now);
 
     public void NotAcquired(string partition, bool hasFailed, TimeSpan now)
     {
         Slot slot = _slots[partition];
         _acquires--;
+        _unstarted.NotAcquired();
         if (!hasFailed || slot.Unwanted is not null)
         {
             Enqueue(slot);
@@ -156,7 +154,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
     public void Ended(string partition, bool hasFailed, TimeSpan now)
     {
         Slot slot = _slots[partition];
-        _unstarted.Remove(partition);
+        _unstarted.Ended(partition);
         if (slot.Phase == Phase.Canceling)
         {
             _isBlockedChanged |= _blocked.Remove(PartitionSet.IdOf(partition));
@@ -284,7 +282,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
         // Earlier failures are forgotten after a long run. A partition without failures needs no timer.
         SetTimer(slot, slot.Failures > 0 ? now + settings.MaxRetryDelay : null);
         if (IsPaced && isFirst)
-            _unstarted.Add(slot.Name);
+            _unstarted.Acquired(slot.Name, now);
         _steps.Add(new PartitionMemberAction.Run(slot.Name, isFirst));
     }
 

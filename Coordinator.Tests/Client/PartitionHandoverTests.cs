@@ -77,6 +77,34 @@ public sealed class PartitionHandoverTests
         await Task.WhenAll(first, second).WaitAsync(TimeSpan.FromMinutes(1));
     }
 
+    [Theory]
+    [InlineData(5, 8, 16)]
+    [InlineData(200, 1, 128)]
+    public void A_member_requests_locks_at_the_pace_of_its_starts(int startsPerSecond, int maxIdleSeconds, int finalLead)
+    {
+        PartitionSet known = PartitionSet.OfCount(500);
+        PartitionOwnershipStateMachine owner = new(new PartitionMemberSettings { HandoverTimeout = 20 * Second });
+        owner.Assign(known, [.. known.Names]);
+        Queue<(string Partition, TimeSpan Since)> idle = new();
+
+        for (int start = 0; start < 300; start++)
+        {
+            TimeSpan now = start * Second / startsPerSecond;
+            if (idle.TryDequeue(out (string Partition, TimeSpan Since) next))
+            {
+                Assert.InRange(now - next.Since, TimeSpan.Zero, maxIdleSeconds * Second);
+                owner.Started(next.Partition, now);
+            }
+            foreach (PartitionMemberAction.Acquire acquire in Advance(owner).OfType<PartitionMemberAction.Acquire>())
+            {
+                owner.Acquired(acquire.Partition, now);
+                idle.Enqueue((acquire.Partition, now));
+            }
+        }
+
+        Assert.Equal(finalLead, idle.Count);
+    }
+
     [Fact]
     public void A_full_member_makes_room_without_waiting_for_a_successor()
     {
@@ -229,7 +257,7 @@ public sealed class PartitionHandoverTests
         owner.Assign(PartitionSet.OfCount(2), ["0"]);
         Advance(owner);
         owner.Acquired("0", TimeSpan.Zero);
-        owner.Started("0");
+        owner.Started("0", TimeSpan.Zero);
         Advance(owner);
         return owner;
     }

@@ -196,7 +196,7 @@ public sealed class PartitionedServiceTests() : JobTest(TimeSpan.FromMinutes(1))
         JobInstance one = await StartServiceAsync("one", options => (options.PartitionCount, options.MaxPartitionsPerInstance) = (3, 2));
         Assert.Null(await CheckAsync(one));
         await Cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
-        Assert.Contains("Partitions without an owner: 1,", await CheckAsync(one), StringComparison.Ordinal);
+        Assert.Contains("Partitions that are unowned or still moving to this instance: 1,", await CheckAsync(one), StringComparison.Ordinal);
         Assert.Equal([1], Measure("coordinator.partition.unowned"));
 
         await StartServiceAsync("two", options => options.PartitionCount = 3);

@@ -32,7 +32,7 @@ internal sealed class PartitionedServiceState(string name)
             yield return problem;
         if (ActiveStatus is { } status && status.UnassignedFor >= UnownedTolerance)
         {
-            yield return $"Partitions without an owner: {status.Unassigned}, for {status.UnassignedFor.TotalSeconds:0} s. "
+            yield return $"Partitions that are unowned or still moving to this instance: {status.Unassigned}, for {status.UnassignedFor.TotalSeconds:0} s. "
                 + $"Check {nameof(PartitionedServiceOptions.MaxPartitionsPerInstance)}, and run \"coordctl partition show {Name} --unowned\".";
         }
         if (ActiveStatus is { Failing: > 0 and int failing })
