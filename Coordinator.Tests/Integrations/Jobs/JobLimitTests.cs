@@ -71,6 +71,31 @@ public sealed class JobLimitTests : JobTest
     }
 
     [Fact]
+    public async Task A_run_that_a_paused_instance_did_not_see_is_not_logged_as_skipped()
+    {
+        JobInstance stale = await StartWithAsync("stale", AddJob), other = await StartWithAsync("other", AddJob);
+        Cluster.Disconnect(stale.Client);
+        Cluster.Pause(stale.Client);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(20));
+        await other.StopAsync();
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(55));
+        // The job loop requests the second run before the watch has delivered the first.
+        await Cluster.ResumeAsync(stale.Client);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+        Cluster.Reconnect(stale.Client);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(20));
+
+        Assert.Equal(["other", "stale"], Work.Instances);
+        Assert.DoesNotContain(stale.Log.Lines, line => line.Id == 4668);
+
+        static void AddJob(IServiceCollection services)
+        {
+            services.Configure<CoordinatorClientOptions>(client => client.SessionTtl = 5 * Minute);
+            services.AddScheduledJob<WorkingJob>("report", job => job.Schedule = "10 0,1 * * * *");
+        }
+    }
+
+    [Fact]
     public async Task Skipped_times_are_reported_as_ranges_with_their_reasons()
     {
         Work.Do = Work.UntilReportedAsync;

@@ -245,7 +245,7 @@ internal sealed class JobLoop(
             ScheduleVersion = info.ScheduleVersion,
             DueUnixMs = due.ToUnixTimeMilliseconds(),
             NextDueUnixMs = step.NextDue?.ToUnixTimeMilliseconds() ?? 0,
-            Report = state.FindSkippedBefore(due, info, time.GetUtcNow()),
+            Report = await FindSkippedBeforeAsync(due, info, stopping),
             AgainIfLost = await CanRestartIfLostAsync(due, step.Attempt - 1 - failures, stopping),
         };
         JobRun? run;
@@ -281,6 +281,14 @@ internal sealed class JobLoop(
         // Measure the start delay only for the first attempt. A later attempt or a rerun was not waiting at the run's
         // due time, so its delay would be misleading.
         return new GrantedJobRun(run, failures, step is { Attempt: 1, Waiting: not { IsRerun: true } } ? now - due : TimeSpan.Zero, start.AgainIfLost);
+    }
+
+    /// <summary>Confirms skipped times with the cluster, because the watch might not have shown a run yet.</summary>
+    private async Task<DueTimeReport> FindSkippedBeforeAsync(DateTimeOffset due, JobInfo info, CancellationToken stopping)
+    {
+        DueTimeReport report = state.FindSkippedBefore(due, info, time.GetUtcNow());
+        JobInfo? current = report.Skipped.Count > 0 ? await client.Jobs.ReadAsync(state.Name, stopping) : null;
+        return current?.ScheduleVersion == info.ScheduleVersion ? state.FindSkippedBefore(due, current, time.GetUtcNow()) : report;
     }
 
     /// <summary>
