@@ -96,6 +96,38 @@ public sealed class JobLimitTests : JobTest
     }
 
     [Fact]
+    public async Task A_partly_stale_report_logs_only_the_times_that_were_skipped()
+    {
+        Work.Do = (run, stopping) => run.Name == "blocker" ? Work.UntilReportedAsync(run, stopping) : Task.CompletedTask;
+        JobInstance stale = await StartWithAsync("stale", services =>
+        {
+            services.Configure<CoordinatorClientOptions>(client => client.SessionTtl = 5 * Minute);
+            services.Configure<BackgroundWorkOptions>(work => work.MaxConcurrentRuns = 1);
+            services.AddScheduledJob<WorkingJob>("blocker", job => job.Schedule = "5 0 * * * *");
+            AddJob(services);
+        });
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(15));
+        Cluster.Disconnect(stale.Client);
+        Cluster.Pause(stale.Client);
+        JobInstance other = await StartWithAsync("other", AddJob);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+        await other.StopAsync();
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(115));
+        // The job loop reports both due times before the watch has delivered the run for the first.
+        await Cluster.ResumeAsync(stale.Client);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+        Cluster.Reconnect(stale.Client);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(20));
+        Work.End();
+
+        Assert.Equal(["stale", "other"], Work.Instances);
+        Assert.Contains("from 2026-03-02 00:01:10", Assert.Single(stale.Log.Lines, line => line.Id == 4668).Text, StringComparison.Ordinal);
+
+        static void AddJob(IServiceCollection services) =>
+            services.AddScheduledJob<WorkingJob>("report", job => (job.Schedule, job.OnMissedRuns) = ("10 0,1 * * * *", MissedRuns.Skip));
+    }
+
+    [Fact]
     public async Task Skipped_times_are_reported_as_ranges_with_their_reasons()
     {
         Work.Do = Work.UntilReportedAsync;

@@ -207,12 +207,18 @@ internal sealed class JobLoop(
     {
         DueTimeReport? report = followers.AcceptsReports(client.Jobs) ? state.FindUnreported(time.GetUtcNow()) : null;
         if (report is not null && await followers.ReportAsync(client.Jobs, state, report, withdrawn, stopping))
-            LogSkipped(report);
+            LogSkipped(await FindRecordedAsync(report, stopping));
     }
 
-    private void LogSkipped(DueTimeReport report)
+    /// <summary>Omits the ranges of an accepted report that the cluster ignored, such as a run elsewhere.</summary>
+    private async Task<IEnumerable<SkippedRuns>> FindRecordedAsync(DueTimeReport report, CancellationToken stopping) =>
+        report.Skipped.Count > 1 && await client.Jobs.ReadAsync(state.Name, stopping) is { } job
+            ? report.Skipped.Where(range => job.Skipped.Any(kept => kept.FirstDueUnixMs <= range.FirstDueUnixMs && range.LastDueUnixMs <= kept.LastDueUnixMs))
+            : report.Skipped;
+
+    private void LogSkipped(IEnumerable<SkippedRuns> ranges)
     {
-        foreach (SkippedRunsDescription range in report.Skipped.Select(SkippedRunsDescription.Of))
+        foreach (SkippedRunsDescription range in ranges.Select(SkippedRunsDescription.Of))
         {
             // A pause is intended, and an overlap has its own warning.
             LogLevel level = range.Reason is JobSkipReason.Paused or JobSkipReason.Overlap ? LogLevel.Information : LogLevel.Warning;
@@ -266,7 +272,7 @@ internal sealed class JobLoop(
             await LogOccupiedAsync(stopping);
             return null;
         }
-        LogSkipped(start.Report);
+        LogSkipped(start.Report.Skipped);
         _hasLoggedOccupied = false;
         state.Failure = null;
         if (stopping.IsCancellationRequested || !state.IsEnabled)
