@@ -1,9 +1,12 @@
+using System.Globalization;
+
 namespace Coordinator.Peers;
 
 /// <summary>Reads information about other processes from <c>/proc</c> on Linux.</summary>
 internal static class LinuxProcessInfoReader
 {
     private const int StateField = 0;
+    private const int ParentField = 1;
     private const int StartField = 19;
 
     /// <summary>
@@ -35,7 +38,22 @@ internal static class LinuxProcessInfoReader
     /// process is dead or a zombie.
     /// </summary>
     public static string? StartOf(int id) =>
-        Stat(id) is { Length: > StartField } fields && fields[StateField] is not ("Z" or "X") ? fields[StartField] : null;
+        Stat(id) is { Length: > StartField } fields && !HasEnded(fields) ? fields[StartField] : null;
+
+    /// <summary>Lists all processes, including zombies.</summary>
+    public static IEnumerable<(int Id, int Parent, string Started, bool HasEnded)> List()
+    {
+        foreach (string folder in Directory.EnumerateDirectories("/proc"))
+        {
+            if (int.TryParse(Path.GetFileName(folder), CultureInfo.InvariantCulture, out int id) && Stat(id) is { Length: > StartField } fields)
+                yield return (id, int.Parse(fields[ParentField], CultureInfo.InvariantCulture), fields[StartField], HasEnded(fields));
+        }
+    }
+
+    /// <summary>Returns the IDs of all processes, grouped by the ID of their parent.</summary>
+    public static ILookup<int, int> ReadChildren() => List().ToLookup(process => process.Parent, process => process.Id);
+
+    private static bool HasEnded(string[] fields) => fields[StateField] is "Z" or "X";
 
     private static string ReadSpace()
     {

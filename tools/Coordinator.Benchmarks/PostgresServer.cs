@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using Coordinator.Peers;
 using Npgsql;
 
 namespace Coordinator.Benchmarks;
@@ -43,7 +44,7 @@ internal sealed record PostgresServer(string Folder, int Pid, string SocketFolde
         if (SocketFolder.Length > 0 && File.Exists(commandLine) && File.ReadAllText(commandLine).Contains(SocketFolder, StringComparison.Ordinal))
         {
             using var process = Process.GetProcessById(Pid);
-            process.Kill(entireProcessTree: true);
+            process.KillTree();
             process.WaitForExit();
         }
         if (Directory.Exists(SocketFolder))

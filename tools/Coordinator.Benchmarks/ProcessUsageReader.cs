@@ -10,14 +10,7 @@ internal static class ProcessUsageReader
     private const int TicksPerSecond = 100;
 
     /// <summary>Returns the IDs of a process and its current children.</summary>
-    public static int[] Tree(int root) =>
-    [
-        root,
-        .. Directory.EnumerateDirectories("/proc").Select(Path.GetFileName)
-            .Where(name => int.TryParse(name, CultureInfo.InvariantCulture, out _))
-            .Select(name => int.Parse(name!, CultureInfo.InvariantCulture))
-            .Where(pid => LinuxProcessInfoReader.Stat(pid) is { } fields && int.Parse(fields[1], CultureInfo.InvariantCulture) == root),
-    ];
+    public static int[] Tree(int root) => [root, .. LinuxProcessInfoReader.ReadChildren()[root]];
 
     /// <summary>Returns the user and system CPU time of the live processes and their exited children.</summary>
     public static TimeSpan Of(IEnumerable<int> pids) => TimeSpan.FromSeconds(

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using Coordinator.Peers;
 
 namespace Coordinator.Benchmarks;
 
@@ -89,7 +90,7 @@ internal sealed class ServerProcess : IAsyncDisposable
         catch (OperationCanceledException)
         {
             Console.Error.WriteLine($"Process {_process.Id} did not stop within {MaxStopTime.TotalSeconds} s. Killing it.");
-            _process.Kill(entireProcessTree: true);
+            _process.KillTree();
             await _process.WaitForExitAsync();
         }
     }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text;
+using Coordinator.Peers;
 
 namespace Coordinator.Installation.Postgres;
 
@@ -46,7 +47,7 @@ internal static class ChildProcessRunner
         }
         catch (OperationCanceledException)
         {
-            process.Kill(entireProcessTree: true);
+            process.KillTree();
             await process.WaitForExitAsync(CancellationToken.None);
             throw;
         }

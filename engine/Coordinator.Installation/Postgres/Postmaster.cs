@@ -70,7 +70,7 @@ internal sealed class Postmaster : IDisposable
     {
         if (IsAlive)
         {
-            _process.Kill(entireProcessTree: true);
+            _process.KillTree();
         }
     }
 

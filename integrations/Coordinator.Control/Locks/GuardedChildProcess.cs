@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using Coordinator.Peers;
 
 namespace Coordinator.Control;
 
@@ -153,7 +154,7 @@ internal static class GuardedChildProcess
     {
         try
         {
-            process.Kill(entireProcessTree: true);
+            process.KillTree();
         }
         catch (Exception e) when (e is InvalidOperationException or Win32Exception or AggregateException)
         {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Runtime.InteropServices;
 using Coordinator.Peers;
 
@@ -13,11 +12,8 @@ internal sealed class LinuxProcessTree : UnixProcessTree
     private const int SetChildSubreaper = 36;
     private const int DoNotWait = 1;
 
-    private const int StateField = 0;
-    private const int ParentField = 1;
     private const int GroupField = 2;
     private const int ForegroundField = 5;
-    private const int StartField = 19;
 
     // The child processes that coordctl had before it started the command. These processes do not belong to the
     // command. coordctl inherits such processes when a shell starts coordctl with exec.
@@ -44,17 +40,7 @@ internal sealed class LinuxProcessTree : UnixProcessTree
     public override void Dispose() => _ = Control(SetChildSubreaper, 0, 0, 0, 0);
 
     protected override IReadOnlyList<ListedProcess> List() =>
-    [
-        .. Directory.EnumerateDirectories("/proc")
-            .Select(folder => int.TryParse(Path.GetFileName(folder), NumberStyles.None, CultureInfo.InvariantCulture, out int id) ? id : 0)
-            .Where(id => id > 0)
-            .Select(id => (Id: id, Fields: LinuxProcessInfoReader.Stat(id)))
-            .Where(one => one.Fields is not null)
-            .Select(one => new ListedProcess(
-                new ProcessIdAndStartTime(one.Id, one.Fields![StartField]),
-                int.Parse(one.Fields[ParentField], CultureInfo.InvariantCulture),
-                one.Fields[StateField] is "Z" or "X")),
-    ];
+        [.. LinuxProcessInfoReader.List().Select(one => new ListedProcess(new ProcessIdAndStartTime(one.Id, one.Started), one.Parent, one.HasEnded))];
 
     protected override bool IsOrphanOf(int command, ListedProcess process) =>
         process.Parent == Environment.ProcessId && process.Process.Id != command && !_before.Contains(process.Process);

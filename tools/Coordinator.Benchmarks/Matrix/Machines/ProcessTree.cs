@@ -11,9 +11,7 @@ internal static class ProcessTree
 
     private const int NoSuchProcess = 3;
 
-    public static IEnumerable<int> ChildrenOf(int parent) => Directory.GetDirectories("/proc")
-        .Select(folder => int.TryParse(Path.GetFileName(folder), out int pid) ? pid : 0)
-        .Where(pid => pid > 0 && LinuxProcessInfoReader.Stat(pid)?[1] == $"{parent}");
+    public static IEnumerable<int> ChildrenOf(int parent) => LinuxProcessInfoReader.ReadChildren()[parent];
 
     /// <summary>Signals a process, unless it has exited.</summary>
     public static void Signal(int pid, int signal)
