@@ -137,6 +137,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
         else
             Assert.Null(await database.ReadEpochAsync(peer.Key));
+        Assert.Contains("read-only", database.Outage.Problem, StringComparison.Ordinal);
     }
 
     [Fact]

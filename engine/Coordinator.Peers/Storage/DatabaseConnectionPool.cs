@@ -141,9 +141,17 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     {
         if (settings.IsReadOnly)
         {
+            RecordIfReadOnly(settings);
             Discard();
             throw Rejected(settings.Rejections(_allowFsyncOff));
         }
+    }
+
+    /// <summary>Records the cause, which a session that predates <c>ALTER DATABASE</c> has not reported.</summary>
+    public void RecordIfReadOnly(PostgresDurabilitySettings settings)
+    {
+        if (settings is { IsReadOnly: true, InRecovery: false })
+            Route.WriteBlocker = PostgresServerState.ReadOnlyReason;
     }
 
     /// <summary>
@@ -314,6 +322,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
         PostgresDurabilitySettings settings = await PostgresDurabilitySettings.ReadAsync(connection);
         if (settings.Rejections(_allowFsyncOff) is { Count: > 0 } rejections)
         {
+            RecordIfReadOnly(settings);
             throw Rejected(rejections);
         }
     }

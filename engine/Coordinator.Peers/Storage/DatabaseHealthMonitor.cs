@@ -132,6 +132,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         EndRequest();
         if (settings.IsReadOnly)
         {
+            _connections.RecordIfReadOnly(settings);
             _connections.Discard();
         }
 

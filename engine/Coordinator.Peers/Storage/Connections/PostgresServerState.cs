@@ -8,10 +8,12 @@ namespace Coordinator.Peers.Storage;
 /// <param name="DetectsDisconnect">Whether the server ends a running statement when the connection closes.</param>
 internal sealed record PostgresServerState(long StartedAt, bool IsDirect, bool DetectsDisconnect, bool IsStandby, bool IsReadOnly, bool AwaitsStandby)
 {
+    public const string ReadOnlyReason = "The database is read-only because default_transaction_read_only is on. Connect to the database that accepts writes";
+
     /// <summary>The reason why the server cannot commit, without a final period, or null.</summary>
     public string? WriteBlocker =>
         IsStandby ? "The server is a read-only standby. Promote it, or connect to the primary"
-        : IsReadOnly ? "The database is read-only because default_transaction_read_only is on. Connect to the database that accepts writes"
+        : IsReadOnly ? ReadOnlyReason
         : AwaitsStandby ? "Commits are waiting for a synchronous standby. Restore the standby, or remove it from synchronous_standby_names"
         : null;
 
