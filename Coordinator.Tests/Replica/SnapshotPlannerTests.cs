@@ -62,7 +62,7 @@ public sealed class SnapshotPlannerTests
     [Theory]
     [InlineData(1, true)]
     [InlineData(3, false)]
-    public void Only_a_single_peer_takes_an_early_snapshot(int peers, bool takesSnapshot)
+    public void Only_a_single_peer_takes_an_early_snapshot_while_idle(int peers, bool takesSnapshot)
     {
         const long First = MachineUnderTest.FirstIndex;
         Term term = new(1);
@@ -74,6 +74,30 @@ public sealed class SnapshotPlannerTests
         peer.Turn();
         Assert.Null(peer.Effects.WriteSnapshot);
         peer.Turn(afterUs: 10 * TimeSpan.MicrosecondsPerSecond);
+
+        Assert.Equal(log[^1].Index, peer.Machine.State.AppliedIndex);
+        Assert.Equal(takesSnapshot, peer.Effects.WriteSnapshot is not null);
+    }
+
+    [Theory]
+    [InlineData(Mebibyte, 10_000, 10, true)]
+    [InlineData(Mebibyte, 10_000, 9, false)]
+    [InlineData(Mebibyte, 9_999, 10, false)]
+    [InlineData(16 * Mebibyte, 40_000, 10, false)]
+    public void A_peer_of_a_group_limits_its_replay_unless_the_load_is_high_or_the_state_is_large(long lastBytes, int entries, int seconds, bool takesSnapshot)
+    {
+        Term term = new(1);
+        Entry[] log = [.. Enumerable.Range(0, entries).Select(number => new Entry(term, MachineUnderTest.FirstIndex + number, EntryType.Normal, default))];
+        MachineUnderTest peer = new(MachineUnderTest.ThreeVoters, stored: loaded => loaded with
+        {
+            Entries = log,
+            HardState = new HardState(term, PeerId.None, log[^2].Index),
+            Snapshot = loaded.Snapshot with { Pointer = loaded.Snapshot.Pointer with { Bytes = lastBytes } },
+        });
+        peer.Turn();
+
+        Envelope commit = peer.From(new Message { Type = MessageType.Heartbeat, From = new(2), Term = term, Commit = log[^1].Index });
+        peer.Turn(machine => machine.Receive(commit), seconds * TimeSpan.MicrosecondsPerSecond);
 
         Assert.Equal(log[^1].Index, peer.Machine.State.AppliedIndex);
         Assert.Equal(takesSnapshot, peer.Effects.WriteSnapshot is not null);

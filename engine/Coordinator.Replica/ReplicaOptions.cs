@@ -114,7 +114,7 @@ public sealed record ReplicaOptions
 
     /// <summary>
     /// The number of applied entries after which a new snapshot is due. A large state takes snapshots less often, and a
-    /// single peer more often.
+    /// peer can take one earlier to shorten its next start.
     /// </summary>
     public long SnapshotEntries { get; init; } = 50_000;
 

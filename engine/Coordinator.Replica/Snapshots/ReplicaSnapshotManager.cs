@@ -50,7 +50,11 @@ internal sealed class ReplicaSnapshotManager
     {
         SnapshotPlanner planner = _replica.Activation.Snapshots;
         planner.Applied(entry);
-        if (planner.IsCommonIndex(entry.Index) && _replica.State.Membership.Peers.Count > 1 && _replica.Writes.Installing is null)
+        if (_replica.State.Membership.Peers.Count <= 1)
+            return;
+        // While another peer is down, the group has no quorum until a restarted or moved peer has replayed its log.
+        planner.LimitReplayInGroup(_replica.NowUs);
+        if (planner.IsCommonIndex(entry.Index) && _replica.Writes.Installing is null)
             planner.Taken(_taker.Freeze(_replica.State));
     }
 

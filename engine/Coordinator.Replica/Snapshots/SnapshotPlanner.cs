@@ -26,6 +26,9 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     /// <summary>Leaves most CPU time to a burst of requests, whose replay then still takes under a second.</summary>
     private const long MinEarlyIntervalUs = 2_000_000;
 
+    /// <summary>The same for a group, which takes no additional snapshots above 5,000 entries a second.</summary>
+    private const long MinGroupIntervalUs = 10_000_000;
+
     private SnapshotSource? _waiting;
     private SnapshotSource? _writing;
     private long _writingId;
@@ -44,9 +47,18 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     public void Request() => _isRequested = true;
 
     /// <summary>Requests an early snapshot if replaying the log would noticeably delay the next activation.</summary>
-    public void LimitReplay(long nowUs)
+    public void LimitReplay(long nowUs) => RequestEarly(nowUs, MinEarlyIntervalUs);
+
+    /// <summary>Does the same for one of several peers, unless their snapshots must have a common index.</summary>
+    public void LimitReplayInGroup(long nowUs)
     {
-        _earlyFromUs ??= nowUs + MinEarlyIntervalUs;
+        if (MaxEntries == options.SnapshotEntries)
+            RequestEarly(nowUs, MinGroupIntervalUs);
+    }
+
+    private void RequestEarly(long nowUs, long intervalUs)
+    {
+        _earlyFromUs ??= nowUs + intervalUs;
         _isRequested |= nowUs >= _earlyFromUs && _entries >= EarlyEntries;
     }
 
