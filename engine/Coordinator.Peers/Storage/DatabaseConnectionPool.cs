@@ -147,7 +147,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
         }
     }
 
-    /// <summary>Records the cause, which a session that predates <c>ALTER DATABASE</c> has not reported.</summary>
+    /// <summary>Records why writes are blocked if the database became read-only after the connection opened.</summary>
     public void RecordIfReadOnly(PostgresDurabilitySettings settings)
     {
         if (settings is { IsReadOnly: true, InRecovery: false })

@@ -26,7 +26,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     /// <summary>Leaves most CPU time to a burst of requests, whose replay then still takes under a second.</summary>
     private const long MinEarlyIntervalUs = 2_000_000;
 
-    /// <summary>The same for a group, which takes no additional snapshots above 5,000 entries a second.</summary>
+    /// <summary>The minimum time between a group's early snapshots. Under high load, regular ones come first.</summary>
     private const long MinGroupIntervalUs = 10_000_000;
 
     private SnapshotSource? _waiting;
@@ -49,7 +49,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     /// <summary>Requests an early snapshot if replaying the log would noticeably delay the next activation.</summary>
     public void LimitReplay(long nowUs) => RequestEarly(nowUs, MinEarlyIntervalUs);
 
-    /// <summary>Does the same for one of several peers, unless their snapshots must have a common index.</summary>
+    /// <summary>Limits the replay of one of several peers, unless their snapshots must have a common index.</summary>
     public void LimitReplayInGroup(long nowUs)
     {
         if (MaxEntries == options.SnapshotEntries)
