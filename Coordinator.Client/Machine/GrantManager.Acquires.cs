@@ -171,6 +171,8 @@ internal sealed partial class GrantManager
         foreach (LocalWaitQueue queue in acquire.Queues)
             queue.Leave(acquire);
         _queues.ReleaseSlot(acquire);
+        if (acquire.Upgrades is { Session.IsAlive: true } upgraded)
+            Compare(upgraded);
         if (acquire is { ReturnsToQueue: true, Caller: not null })
             Requeue(acquire);
         while (_queues.TakeNextForSlot() is { } next)
@@ -308,7 +310,7 @@ internal sealed partial class GrantManager
             return;
         }
         if (result.Error == ErrorCode.LockNotHeld && acquire.Upgrades is { Node: not null } gone)
-            Lose(gone, "The cluster ended the grant.", isOverInLog: true);
+            LoseRevoked(gone);
         callers.Complete(acquire, isEnd || isRepeatable
             ? new CallResult.NotAcquired()
             : new CallResult.Rejected(result.Error, response.Message, result.Quota));
@@ -331,7 +333,7 @@ internal sealed partial class GrantManager
         // Reentering a lock does not count toward the session's limit. The rejection therefore shows that the session
         // no longer holds the lock that this request meant to reenter.
         if (acquire.Joins is { Node: not null } gone)
-            Lose(gone, "The cluster ended the grant.", isOverInLog: true);
+            LoseRevoked(gone);
         if (acquire.Session == sessions.Current)
             DrainCurrent();
         AcquireInNextSession(acquire);

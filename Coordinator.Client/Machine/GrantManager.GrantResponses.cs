@@ -42,6 +42,8 @@ internal sealed partial class GrantManager
     private void Grant(AcquireOperation acquire, CommandResult result)
     {
         HeldGrant holding = Hold(acquire, result);
+        for (int part = 0; part < holding.Queues.Count; part++)
+            LoseSuperseded(holding, holding.Queues[part]);
         if (WouldOvertake(acquire, result))
         {
             YieldToWaiter(acquire, holding);
@@ -154,10 +156,6 @@ internal sealed partial class GrantManager
     {
         HeldGrant? joined = acquire.Joins is { } known && known.Token == holding.Token ? known : null;
         bool isEntered = joined is not null || result.Holds > 0;
-        // A session can hold a lock only once. A grant with a new token therefore means that the session's previous
-        // grant of this lock has ended.
-        if (joined is null && acquire.Joins is { Node: not null } gone)
-            Lose(gone, "The cluster ended the grant.", isOverInLog: true);
         TimeSpan maxHold = acquire.Request.MaxHold;
         DualClockTimestamp sent = acquire.FirstSent!.Value;
         if (isEntered && !result.OwnEnd)
@@ -209,7 +207,7 @@ internal sealed partial class GrantManager
         // For a reentry, the query below shows whether the session still holds the lock.
         if (holding is { Unmeasured: not null, EndsWithGrant: false } && result is not { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
         {
-            Lose(holding, "The grant ended before it could be returned to the caller.", isOverInLog: true);
+            LoseRevoked(holding);
             return;
         }
         ResourceKey key = holding.Request.KeyOf(0);
@@ -235,9 +233,7 @@ internal sealed partial class GrantManager
         ];
         if (remaining.Length == 0)
         {
-            Lose(
-                holding, holding.Unmeasured is null ? "The cluster ended the grant." : "The grant ended before it could be returned to the caller.",
-                isOverInLog: true);
+            LoseRevoked(holding);
             return;
         }
         holding.IsEndUnknown = false;

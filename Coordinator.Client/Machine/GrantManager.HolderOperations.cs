@@ -75,7 +75,7 @@ internal sealed partial class GrantManager
         if (holding.Node is null)
             return;
         if (response.Result.Error == ErrorCode.LockNotHeld)
-            Lose(holding, "The cluster ended the grant.", isOverInLog: true);
+            LoseRevoked(holding);
         if (response.Result.Error != ErrorCode.Ok)
             return;
         switch (operation.Kind)

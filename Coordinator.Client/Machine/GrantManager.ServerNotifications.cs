@@ -59,12 +59,33 @@ internal sealed partial class GrantManager
             return;
         SessionHolding?[] found = [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => Find(reported.Holdings, holding, part))];
         if (found.Contains(null))
-            Lose(holding, "The cluster ended the grant.", isOverInLog: found.Length == 1);
+            LoseRevoked(holding);
         // If the caller has not received the lock yet, the client reports the release request later, when the caller
         // receives the lock.
         else if (holding is { IsReleaseRequested: false, Unmeasured: null } && Array.Find(found, one => one!.ReleaseRequested) is { } asked)
             RequestRelease(holding, asked.ReleaseReason);
     }
+
+    /// <summary>
+    /// Reports the loss of the session's earlier grants of a lock that was granted with a new fencing token. A session
+    /// holds a lock only once, so those grants have ended, and must not be upgraded before the next list arrives.
+    /// </summary>
+    private void LoseSuperseded(HeldGrant granted, LocalWaitQueue queue)
+    {
+        if (queue.Holdings.Count == 1)
+            return;
+        foreach (HeldGrant other in queue.Holdings.ToArray())
+        {
+            if (other.Node is not null && other.Session == granted.Session && other.Token < granted.Token)
+                LoseRevoked(other);
+        }
+    }
+
+    // The cluster can revoke one lock of a multi-lock grant. The client must then release the others.
+    private void LoseRevoked(HeldGrant holding) => Lose(
+        holding,
+        holding.Unmeasured is null ? "The cluster ended the grant." : "The grant ended before it could be returned to the caller.",
+        isOverInLog: holding.Request.Names.Count == 1);
 
     private void RequestRelease(HeldGrant holding, string reason)
     {
@@ -85,9 +106,9 @@ internal sealed partial class GrantManager
     private static SessionHolding? Find(ILookup<ResourceKey, SessionHolding> held, HeldGrant holding, int part)
     {
         ResourceKey key = holding.Request.KeyOf(part);
-        // During an upgrade, the server's list can contain either the old or the new fencing token. Accept any entry
-        // for this lock, because a session holds a lock only once.
-        bool isUpgrading = holding.Queues.Count == 1 && holding.Queues[0].IsUpgrading;
+        // After this grant's upgrade was sent, the list can contain a fencing token that the client does not know yet.
+        // Accept any entry for the lock. LeaveQueues compares the grant again when the upgrade has ended.
+        bool isUpgrading = holding.Queues is [var queue] && queue.Acquires.Exists(acquire => acquire.Upgrades == holding);
         IEnumerable<SessionHolding> alike = held[key].Where(one => isUpgrading || one.Token == holding.Token);
         return holding.Request.IsCounted ? FindPermits([.. alike], holding, key) : alike.FirstOrDefault();
     }

@@ -107,6 +107,61 @@ public sealed class ServerNotificationTests
     }
 
     [Fact]
+    public void An_upgrade_that_waits_in_the_client_does_not_hide_the_loss_of_a_read_lock()
+    {
+        HeldGrant read = ReadNow();
+        _host.Submit(new AcquireOperation(read.Request, TimeSpan.Zero));
+        _host.Take();
+        object upgrade = _host.Submit(new AcquireOperation(read, FiveSeconds));
+
+        Report(60, new SessionHolding { Name = "a", Token = 50 });
+
+        Assert.Equal([read], _host.LostHoldings);
+        Assert.Equal(ErrorCode.LockNotHeld, Assert.IsType<CallResult.Rejected>(_host.Completed[upgrade]).Code);
+    }
+
+    [Fact]
+    public void A_read_lock_is_lost_when_its_upgrade_fails_after_the_server_listed_another_token()
+    {
+        HeldGrant read = ReadNow();
+        _host.Submit(new AcquireOperation(read, FiveSeconds));
+        Report(60, new SessionHolding { Name = "a", Token = 50 });
+
+        _host.Respond(_host.Take(), ErrorCode.UpgradeInProgress);
+
+        Assert.Equal([read], _host.LostHoldings);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_new_token_ends_the_grants_of_all_earlier_readers(bool isAwaited)
+    {
+        HeldGrant first = ReadNow();
+        object second = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
+        _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
+
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Granted, Token = 60, Holds = 2, OwnEnd = true, Awaited = isAwaited });
+
+        Assert.Equal([first, Assert.IsType<CallResult.Acquired>(_host.Completed[second]).Holding], _host.LostHoldings);
+    }
+
+    [Theory]
+    [InlineData(ErrorCode.Ok, Outcome.Granted)]
+    [InlineData(ErrorCode.TooManyHoldings, Outcome.None)]
+    public void A_reentry_that_reveals_the_loss_of_one_lock_of_a_multi_lock_grant_releases_the_others(ErrorCode error, Outcome outcome)
+    {
+        HeldGrant both = AcquireTwoNow();
+        _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], IsReentrant = true }, FiveSeconds));
+
+        _host.Respond(_host.Take(), new CommandResult { Error = error, Outcome = outcome, Token = 60 });
+
+        Assert.Equal([both], _host.LostHoldings);
+        Assert.Contains(_host.Sent, frame => frame.Command?.ReleaseLock is { Name: "b", Token: 42 });
+    }
+
+    [Fact]
     public void An_upgrade_rejected_with_LockNotHeld_marks_the_read_lock_as_lost()
     {
         HeldGrant read = ReadNow();
