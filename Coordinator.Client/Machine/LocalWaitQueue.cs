@@ -84,9 +84,9 @@ internal sealed class LocalWaitQueue(ResourceKey key)
         if (acquire.Request.IsCounted)
             return acquire.IsTrying || HasCapacity;
         // This client's readers share one grant, which an upgrade would make exclusive for all of them. The upgrade
-        // therefore waits until the other local readers have finished.
+        // therefore waits until the other local readers have finished. They also leave when the session ends.
         if (acquire.Upgrades is not null)
-            return Acquires.Count == 0 && Holdings.Count == 1;
+            return Acquires.Count == 0 && Holdings.Count == 1 && !acquire.HasLostReadLock;
         if (!IsInUse)
             return Acquires.Count == 0 || (acquire.IsTrying && !IsAwaited && HasCapacity && Acquires.TrueForAll(other => CanJoin(acquire, other)));
         if (Acquires.Exists(other => other.Upgrades is not null))

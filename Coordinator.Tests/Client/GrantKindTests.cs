@@ -167,6 +167,29 @@ public sealed class GrantKindTests
     }
 
     [Fact]
+    public void A_locally_queued_upgrade_fails_without_a_request_when_its_session_ends()
+    {
+        GrantNow(Read("a"), 42);
+        object caller = _host.Submit(new AcquireOperation(GrantJoin(42), Timeout.InfiniteTimeSpan));
+
+        _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
+
+        Assert.Empty(_host.Sent);
+        Assert.Equal(ErrorCode.LockNotHeld, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
+    }
+
+    [Fact]
+    public void Shutdown_closes_a_session_that_has_a_locally_queued_upgrade()
+    {
+        GrantNow(Read("a"), 42);
+        _host.Submit(new AcquireOperation(GrantJoin(42), Timeout.InfiniteTimeSpan));
+
+        _host.Shutdown();
+
+        Assert.NotNull(Assert.Single(_host.Sent).Command.EndSession);
+    }
+
+    [Fact]
     public void Releasing_a_read_lock_fails_its_locally_queued_upgrade_request()
     {
         HeldGrant first = GrantNow(Read("a"), 42);
