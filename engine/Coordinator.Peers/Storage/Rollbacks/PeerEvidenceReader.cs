@@ -66,14 +66,15 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
     public async Task<bool?> IsMajorityUnverifiedAsync(LoadedPeer loaded, PeerEvidence own, GroupMembership members, CancellationToken cancellationToken)
     {
         DatabasePositions positions = await database.ReadPositionsAsync(loaded.Key.Group, cancellationToken);
-        if (positions.Peers.GetValueOrDefault(loaded.Key).StorageId != loaded.StorageId)
-            return null;
         HashSet<PeerId> verified = own.IsUnverified ? [] : [loaded.Key.Peer];
         foreach ((PeerKey key, StorageMark stored) in positions.Peers.Where(peer => peer.Key != loaded.Key))
         {
             if (!Compare(key, await ReadMarkerAsync(key, stored.StorageId, cancellationToken), stored, positions.Moment).IsUnverified)
                 verified.Add(key.Peer);
         }
+        // Check this last. A recovery deletes the old markers, and a peer without a marker counts as verified.
+        if (await database.FindPeerAsync(loaded.Key, cancellationToken) != loaded.StorageId)
+            return null;
         return LacksQuorum(members.ConfState.Voters) || LacksQuorum(members.ConfState.VotersOutgoing);
 
         bool LacksQuorum(IReadOnlyList<PeerId> voters) => voters.Count > 0 && voters.Count(verified.Contains) * 2 <= voters.Count;

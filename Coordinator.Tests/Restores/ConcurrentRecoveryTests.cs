@@ -1,0 +1,64 @@
+using Coordinator.Grains;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.State;
+using Coordinator.Replica.Storage;
+using Coordinator.Tests.Postgres;
+using Coordinator.Tests.Storage;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Coordinator.Tests.Restores;
+
+[Trait("Category", "Slow")]
+public sealed class ConcurrentRecoveryTests(PostgresServer server) : StorageTest(server)
+{
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_peer_starts_on_the_new_storage_if_another_peer_recovers_the_group_while_it_reads_the_markers(bool lacksWrites)
+    {
+        PeerDatabase database = await OpenAsync();
+        var (clusterId, peers) = GroupBootstrapper.Create(1, _ => GroupBootstrapper.LocationsIn("silo", 3), StateSettings.Default, DateTimeOffset.UtcNow);
+        await database.BootstrapAsync(clusterId, 1, peers, CancellationToken.None);
+        foreach (NewPeer peer in peers)
+            await database.ActivateAsync(peer.Key, "earlier", CancellationToken.None);
+        DatabaseMoment now = await database.ReadMomentAsync(CancellationToken.None), before = now with { Timeline = now.Timeline + 1 };
+        (NewPeer slow, NewPeer fast) = (peers[0], peers[1]);
+        Lazy<Task<ActivatedPeer>> recovery = new(() => StartAsync(fast, Find));
+
+        ActivatedPeer started = await StartAsync(slow, (key, storageId) => key == slow.Key ? Find(key, storageId) : new Marker(default, async () =>
+        {
+            // The recovery deletes the marker just before it is read.
+            await recovery.Value;
+            return null;
+        }));
+
+        Assert.NotEqual(fast.StorageId, (await recovery.Value).Loaded.StorageId);
+        Assert.Equal(await database.FindPeerAsync(slow.Key, CancellationToken.None), started.Loaded.StorageId);
+
+        IDurabilityMarker Find(PeerKey key, Guid storageId)
+        {
+            bool isOld = peers.Any(peer => peer.StorageId == storageId);
+            StorageWitness? known = isOld && lacksWrites ? new(new StorageMark(storageId, 5, 5), before) : null;
+            return new Marker(new MarkerFindings(0, isOld ? before : now), () => Task.FromResult(known));
+        }
+
+        Task<ActivatedPeer> StartAsync(NewPeer peer, Func<PeerKey, Guid, IDurabilityMarker> markers) => PeerActivator.ActivateAsync(
+            peer.Key, peer.StorageId, database, new WitnessOptions { IsShared = true, Memory = new(), Rows = markers }, "test", WaitTimeout,
+            TimeProvider.System, NullLogger.Instance, CancellationToken.None);
+    }
+
+    private sealed class Marker(MarkerFindings findings, Func<Task<StorageWitness?>> read) : IDurabilityMarker
+    {
+        public MarkerFindings Findings => findings;
+
+        public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => read();
+
+        public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) => Task.FromResult(marker.Mark);
+
+        public Task DeleteAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    }
+}
