@@ -69,7 +69,12 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
         HashSet<PeerId> verified = own.IsUnverified ? [] : [loaded.Key.Peer];
         foreach ((PeerKey key, StorageMark stored) in positions.Peers.Where(peer => peer.Key != loaded.Key))
         {
-            if (!Compare(key, await ReadMarkerAsync(key, stored.StorageId, cancellationToken), stored, positions.Moment).IsUnverified)
+            PeerEvidence other = Compare(key, await ReadMarkerAsync(key, stored.StorageId, cancellationToken), stored, positions.Moment);
+            // After a rollback, a peer that is starting concurrently can repeat the epoch of a lost activation, so that
+            // its row matches its marker again. It counts only after it has recorded the new timeline itself.
+            if (options.PeersMove && own.Rollback is not null)
+                other = other with { HasCurrentMarker = false };
+            if (!other.IsUnverified)
                 verified.Add(key.Peer);
         }
         // Check this last. A recovery deletes the old markers, and a peer without a marker counts as verified.
