@@ -49,6 +49,30 @@ public sealed class ConcurrentRecoveryTests(PostgresServer server) : StorageTest
             TimeProvider.System, NullLogger.Instance, CancellationToken.None);
     }
 
+    [Fact]
+    public async Task Starting_peers_that_repeat_a_lost_epoch_do_not_prevent_the_recovery()
+    {
+        PeerDatabase database = await OpenAsync();
+        var (clusterId, peers) = GroupBootstrapper.Create(1, _ => GroupBootstrapper.LocationsIn("silo", 3), StateSettings.Default, DateTimeOffset.UtcNow);
+        await database.BootstrapAsync(clusterId, 1, peers, CancellationToken.None);
+        long lostEpoch = 0;
+        foreach (NewPeer peer in peers.Skip(1))
+            lostEpoch = Activated(await database.ActivateAsync(peer.Key, "starting", CancellationToken.None)).Epoch;
+        DatabaseMoment now = await database.ReadMomentAsync(CancellationToken.None), before = now with { Timeline = now.Timeline + 1 };
+        WitnessOptions options = new() { IsShared = true, PeersMove = true, Memory = new(), Rows = Find };
+
+        ActivatedPeer started = await PeerActivator.ActivateAsync(
+            peers[0].Key, peers[0].StorageId, database, options, "test", WaitTimeout, TimeProvider.System, NullLogger.Instance, CancellationToken.None);
+
+        Assert.NotEqual(peers[0].StorageId, started.Loaded.StorageId);
+
+        IDurabilityMarker Find(PeerKey key, Guid storageId)
+        {
+            StorageWitness? known = peers.Any(peer => peer.StorageId == storageId) ? new(new StorageMark(storageId, lostEpoch, 0), before) : null;
+            return new Marker(new MarkerFindings(lostEpoch, known is null ? now : before), () => Task.FromResult(known));
+        }
+    }
+
     private sealed class Marker(MarkerFindings findings, Func<Task<StorageWitness?>> read) : IDurabilityMarker
     {
         public MarkerFindings Findings => findings;
