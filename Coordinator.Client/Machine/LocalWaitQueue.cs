@@ -84,7 +84,8 @@ internal sealed class LocalWaitQueue(ResourceKey key)
         if (acquire.Request.IsCounted)
             return acquire.IsTrying || HasCapacity;
         // This client's readers share one grant, which an upgrade would make exclusive for all of them. The upgrade
-        // therefore waits until the other local readers have finished. They also leave when the session ends.
+        // therefore waits until the other local readers have finished. If they leave because the session has ended,
+        // the upgrade must not be sent.
         if (acquire.Upgrades is not null)
             return Acquires.Count == 0 && Holdings.Count == 1 && !acquire.HasLostReadLock;
         if (!IsInUse)
