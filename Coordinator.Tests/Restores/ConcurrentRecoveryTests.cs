@@ -19,8 +19,7 @@ public sealed class ConcurrentRecoveryTests(PostgresServer server) : StorageTest
     public async Task A_peer_starts_on_the_new_storage_if_another_peer_recovers_the_group_while_it_reads_the_markers(bool lacksWrites)
     {
         PeerDatabase database = await OpenAsync();
-        var (clusterId, peers) = GroupBootstrapper.Create(1, _ => GroupBootstrapper.LocationsIn("silo", 3), StateSettings.Default, DateTimeOffset.UtcNow);
-        await database.BootstrapAsync(clusterId, 1, peers, CancellationToken.None);
+        IReadOnlyList<NewPeer> peers = await CreateGroupAsync(database);
         foreach (NewPeer peer in peers)
             await database.ActivateAsync(peer.Key, "earlier", CancellationToken.None);
         DatabaseMoment now = await database.ReadMomentAsync(CancellationToken.None), before = now with { Timeline = now.Timeline + 1 };
@@ -53,8 +52,7 @@ public sealed class ConcurrentRecoveryTests(PostgresServer server) : StorageTest
     public async Task Starting_peers_that_repeat_a_lost_epoch_do_not_prevent_the_recovery()
     {
         PeerDatabase database = await OpenAsync();
-        var (clusterId, peers) = GroupBootstrapper.Create(1, _ => GroupBootstrapper.LocationsIn("silo", 3), StateSettings.Default, DateTimeOffset.UtcNow);
-        await database.BootstrapAsync(clusterId, 1, peers, CancellationToken.None);
+        IReadOnlyList<NewPeer> peers = await CreateGroupAsync(database);
         long lostEpoch = 0;
         foreach (NewPeer peer in peers.Skip(1))
             lostEpoch = Activated(await database.ActivateAsync(peer.Key, "starting", CancellationToken.None)).Epoch;
@@ -71,6 +69,13 @@ public sealed class ConcurrentRecoveryTests(PostgresServer server) : StorageTest
             StorageWitness? known = peers.Any(peer => peer.StorageId == storageId) ? new(new StorageMark(storageId, lostEpoch, 0), before) : null;
             return new Marker(new MarkerFindings(lostEpoch, known is null ? now : before), () => Task.FromResult(known));
         }
+    }
+
+    internal static async Task<IReadOnlyList<NewPeer>> CreateGroupAsync(PeerDatabase database)
+    {
+        var (clusterId, peers) = GroupBootstrapper.Create(1, _ => GroupBootstrapper.LocationsIn("silo", 3), StateSettings.Default, DateTimeOffset.UtcNow);
+        await database.BootstrapAsync(clusterId, 1, peers, CancellationToken.None);
+        return peers;
     }
 
     private sealed class Marker(MarkerFindings findings, Func<Task<StorageWitness?>> read) : IDurabilityMarker

@@ -30,8 +30,13 @@ internal static class PeerActivator
             {
                 // Read the marker before activating the peer, so that the marker describes only earlier activations.
                 reading ??= await verdicts.ReadMarkerAsync(key, storageId, cancellationToken);
-                switch (await database.ActivateAsync(key, owner, cancellationToken))
+                StorageMark reached = reading.Known is { Verdict: null } known ? known.Mark : default;
+                switch (await database.ActivateAsync(key, owner, reached, cancellationToken))
                 {
+                    // An interrupted attempt also raises the epoch, which could make the row match the marker again.
+                    case ActivationResult.WentBack rollback:
+                        reading = await StorageVerdictExecutor.RecordRollbackAsync(key, reading, rollback.Detail, cancellationToken);
+                        continue;
                     // A recovery from data loss gave the peer a new storage ID, which has its own marker.
                     case ActivationResult.Activated { Peer.StorageId: var other } when other != storageId:
                         (storageId, reading) = (other, null);

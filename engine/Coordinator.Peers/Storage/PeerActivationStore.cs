@@ -29,8 +29,8 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
     /// <summary>The epoch and activation ID with which this instance last loaded each peer.</summary>
     private readonly Dictionary<PeerKey, (long Epoch, Guid Activation)> _loaded = [];
 
-    public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>
-        RunAsync(key, owner, connection => TakeOverAsync(connection, key, owner), cancellationToken);
+    public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, StorageMark reached, CancellationToken cancellationToken) =>
+        RunAsync(key, owner, connection => TakeOverAsync(connection, key, owner, reached), cancellationToken);
 
     public async Task<ActivationResult> ReactivateAsync(
         PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, CancellationToken cancellationToken)
@@ -162,18 +162,24 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
         return batch;
     }
 
-    private async Task<Takeover> TakeOverAsync(NpgsqlConnection connection, PeerKey key, string owner)
+    // The update itself compares the epoch, because a separate read could come from a standby that is only lagging.
+    // Missing writes do not prevent the takeover, because they still reveal the rollback afterward.
+    private async Task<Takeover> TakeOverAsync(NpgsqlConnection connection, PeerKey key, string owner, StorageMark reached)
     {
         await using NpgsqlBatch command = CreateTakeover(
             connection, key,
             """
             UPDATE coordinator.peer SET epoch = epoch + 1, owner = $3, activation = $4
-            WHERE group_id = $1 AND peer_id = $2
+            WHERE group_id = $1 AND peer_id = $2 AND ($6 = 0 OR storage_id <> $5 OR epoch >= $6 OR write_seq < $7)
             RETURNING epoch, snapshot_bytes
             """);
         var activation = Guid.NewGuid();
-        command.Add(key.Group).Add(key.Peer.Value).Add(owner).Add(activation);
-        return await ReadTakeoverAsync(command, activation) ?? Takeover.Rejected(new ActivationResult.Missing());
+        command.Add(key.Group).Add(key.Peer.Value).Add(owner).Add(activation).Add(reached.StorageId).Add(reached.Epoch).Add(reached.WriteSeq);
+        if (await ReadTakeoverAsync(command, activation) is { } taken)
+            return taken;
+        return Takeover.Rejected(reached.Epoch > 0 && await ReadPositionAsync(connection, key) is { } stored
+            ? new ActivationResult.WentBack(StorageWitness.Against(stored, reached))
+            : new ActivationResult.Missing());
     }
 
     private async Task<Takeover> ReclaimAsync(
@@ -230,20 +236,23 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
         return taken;
     }
 
+    private static async Task<StorageMark?> ReadPositionAsync(NpgsqlConnection connection, PeerKey key)
+    {
+        await using var command = new NpgsqlCommand(
+            "SELECT storage_id, epoch, write_seq FROM coordinator.peer WHERE group_id = $1 AND peer_id = $2", connection);
+        command.Add(key.Group).Add(key.Peer.Value);
+        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
+        return await reader.ReadAsync() ? new StorageMark(reader.GetGuid(0), reader.GetInt64(1), reader.GetInt64(2)) : null;
+    }
+
     private static async Task<ActivationResult?> GetRejectionReasonAsync(
         NpgsqlConnection connection, PeerKey key, long epoch, long acknowledgedWriteSeq)
     {
-        await using var command = new NpgsqlCommand(
-            "SELECT epoch, write_seq FROM coordinator.peer WHERE group_id = $1 AND peer_id = $2", connection);
-        command.Add(key.Group).Add(key.Peer.Value);
-        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
-        if (!await reader.ReadAsync())
+        if (await ReadPositionAsync(connection, key) is not (_, long storedEpoch, long storedWriteSeq))
         {
             return new ActivationResult.Missing();
         }
 
-        long storedEpoch = reader.GetInt64(0);
-        long storedWriteSeq = reader.GetInt64(1);
         if (storedEpoch < epoch || storedWriteSeq < acknowledgedWriteSeq)
         {
             return new ActivationResult.WentBack(

@@ -308,7 +308,11 @@ public sealed class PeerDatabase : IAsyncDisposable
 
     /// <summary>Takes over the peer from any previous activation (safety rule 2).</summary>
     public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>
-        _activations.ActivateAsync(key, owner, cancellationToken);
+        ActivateAsync(key, owner, reached: default, cancellationToken);
+
+    /// <summary>Takes over the peer, unless its row is behind <paramref name="reached"/> only in its epoch.</summary>
+    internal Task<ActivationResult> ActivateAsync(PeerKey key, string owner, StorageMark reached, CancellationToken cancellationToken) =>
+        _activations.ActivateAsync(key, owner, reached, cancellationToken);
 
     /// <summary>
     /// Activates the peer again with a new epoch after a write had an unknown outcome, unless another activation has

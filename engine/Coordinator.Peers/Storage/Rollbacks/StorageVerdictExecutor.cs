@@ -28,13 +28,25 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         await StorageTrust.CaptureAsync(options, database, log, cancellationToken);
         MarkerReading reading = await _reader.ReadMarkerAsync(key, storageId, cancellationToken);
         // Without a recorded origin, only the transaction ID of the peer's row can reveal a restored dump.
-        if (options is { Renews: true, AcceptsReset: false } && reading.Known is { Moment.Origin: 0, Verdict: null } known
-            && await database.IsUnusedRestoreAsync(key, cancellationToken))
+        bool isRestore = options is { Renews: true, AcceptsReset: false } && reading.Known is { Moment.Origin: 0, Verdict: null }
+            && await database.IsUnusedRestoreAsync(key, cancellationToken);
+        return isRestore ? await RecordRollbackAsync(key, reading, Copied, cancellationToken) : reading;
+    }
+
+    /// <summary>Records a rollback in an existing marker, before an activation erases the evidence.</summary>
+    /// <exception cref="GroupStartException">No copy of the marker can be written.</exception>
+    public static async Task<MarkerReading> RecordRollbackAsync(PeerKey key, MarkerReading reading, string rollback, CancellationToken cancellationToken)
+    {
+        StorageWitness known = reading.Known! with { Verdict = rollback };
+        try
         {
-            reading = reading with { Known = known with { Verdict = Copied } };
-            await reading.Marker!.WriteAsync(reading.Known, cancellationToken);
+            await reading.Marker!.WriteAsync(known, cancellationToken);
         }
-        return reading;
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new GroupStartException($"Peer {key} cannot start until its durability marker is writable. {rollback} {e.Message}");
+        }
+        return reading with { Known = known };
     }
 
     /// <summary>Decides on a loaded peer, and prepares it to run or to report its quarantine.</summary>
