@@ -50,8 +50,11 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     [Trait("Category", "Slow")]
     public async Task Peer_whose_row_is_deleted_is_replaced_while_the_others_keep_serving()
     {
-        await PutAsync();
+        string kept = await PutAsync();
+        await RestAsync();
         await DeleteRowAsync(2);
+        // A quiesced peer checks its row when a request wakes the group.
+        Assert.Equal(kept, await GetAsync(kept));
         await UntilVotersAreAsync(1, 3, 4);
         await PutAsync();
         long[] stored = await StoredPeersAsync();
