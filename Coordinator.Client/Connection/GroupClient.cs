@@ -96,7 +96,7 @@ internal sealed class GroupClient : IAsyncDisposable
                 using (_platform?.BeginClusterWait())
                     await woken.ConfigureAwait(false);
             }
-            while (call.HasItems);
+            while (!call.IsDrained);
             throw Problem(await call.Task.ConfigureAwait(false), cancellationToken)!;
         }
         finally

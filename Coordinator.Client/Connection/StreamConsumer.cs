@@ -20,7 +20,9 @@ internal sealed class StreamConsumer(StreamOperation stream) : PendingCall(strea
 
     public StreamOperation Stream { get; } = stream;
 
-    public bool HasItems => !_items.IsEmpty;
+    /// <summary>Whether the stream has ended and all of its items have been read.</summary>
+    /// <remarks>The end is checked first, because the last items can arrive between the two checks.</remarks>
+    public bool IsDrained => Volatile.Read(ref _isOver) != 0 && _items.IsEmpty;
 
     public bool TryRead([NotNullWhen(true)] out StreamItem? item) => _items.TryDequeue(out item);
 
@@ -40,7 +42,8 @@ internal sealed class StreamConsumer(StreamOperation stream) : PendingCall(strea
 
     /// <summary>
     /// Wakes a waiting consumer if items are available or the stream has ended. The client loop calls this method
-    /// outside the loop's lock.
+    /// outside the loop's lock, from two threads. A delayed thread can therefore wake the consumer for items that it
+    /// has already read.
     /// </summary>
     public void Wake()
     {

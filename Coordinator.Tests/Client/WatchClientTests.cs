@@ -1,6 +1,9 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Coordinator.Client;
+using Coordinator.Client.Connection;
+using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
@@ -43,6 +46,25 @@ public sealed class WatchClientTests
         responses.TryWrite(Respond(frame, WatchStreamHost.Page(8, WatchStreamHost.Put(7))));
         Assert.True(await next.WaitAsync(WaitTimeout));
         Assert.Equal(7, watch.Current.Revision);
+    }
+
+    [Fact]
+    public async Task A_watch_continues_after_it_is_woken_without_an_update()
+    {
+        await using FakeSilo silo = await FakeSilo.StartAsync();
+        Channel<(ClientFrame Frame, ChannelWriter<ServerFrame> Answers)> asked = Listen(silo);
+        await using CoordinatorClient client = new(silo.Address);
+        ConfigWatchOperation stream = new(new WatchConfig { Key = "app/a", FromRevision = 5 });
+        Task<StreamItem> first = GetRouter(client).StreamAsync(stream, GroupRoutingKey.Of("app/a"), CancellationToken.None).FirstAsync().AsTask();
+        (ClientFrame frame, ChannelWriter<ServerFrame> responses) = await NextAsync(asked);
+        var consumer = (StreamConsumer)stream.Caller!;
+
+        // Act as a thread that saw an earlier item in StreamConsumer.Wake, and was then delayed.
+        await UntilAsync(() => Interlocked.Exchange(ref GetIsWaiting(consumer), 0) != 0);
+        await Task.Run(GetWoken(consumer).SetResult);
+        responses.TryWrite(Respond(frame, WatchStreamHost.Page(6, WatchStreamHost.Put(5))));
+
+        Assert.Equal(5, Assert.IsType<StreamItem.Revision>(await first.WaitAsync(WaitTimeout)).Number);
     }
 
     [Fact]
@@ -186,6 +208,15 @@ public sealed class WatchClientTests
         Assert.Throws<ArgumentException>(() => Step.DeletePrefix(""));
         Assert.Throws<ArgumentException>(() => Step.Put("k", new byte[Limits.ValueBytesMax + 1]));
     }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_groups")]
+    private static extern ref ClientGroupRouter GetRouter(CoordinatorClient client);
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_isWaiting")]
+    private static extern ref int GetIsWaiting(StreamConsumer consumer);
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_woken")]
+    private static extern ref TaskCompletionSource GetWoken(StreamConsumer consumer);
 
     private static Channel<(ClientFrame, ChannelWriter<ServerFrame>)> Listen(FakeSilo silo)
     {
