@@ -162,7 +162,8 @@ internal sealed partial class PeerDatabaseBootstrapper(
         {
             _evidence = PreviousStorageDetector.Read(marker);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        // A server with a shared database needs its files, because nothing else reveals that the database was emptied.
+        catch (GroupStartException e) when (!marker.IsShared || marker.Renews || marker.AcceptsAnyCluster)
         {
             PeerHostLogMessages.ClusterIdFileSkipped(log, e.Message);
         }

@@ -5,6 +5,7 @@ using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
+using Coordinator.Tests.Restores;
 using Coordinator.Tests.State;
 using Google.Protobuf;
 
@@ -97,6 +98,9 @@ public sealed class RecoveryPlanTests
             await DurabilityMarkerAsync(folder, old, old.Stored.WriteSeq);
             Assert.Null(Compared(old, folder).WentBack);
             await DurabilityMarkerAsync(folder, old, old.Stored.WriteSeq + 1);
+            string path = DurabilityMarkerFile.PathOf(folder.FullName, old.Stored.StorageId);
+            using (new UnreadableFile(path, looksMissing: true))
+                Assert.Contains(path, Assert.Throws<RecoveryException>(() => Compared(old, folder)).Message, StringComparison.Ordinal);
             old = Compared(old, folder);
 
             RecoveryPlan plan = Plan(Peer(1, 11, 1), Peer(2, 11, 1), old);

@@ -71,6 +71,25 @@ public sealed class ConcurrentRecoveryTests(PostgresServer server) : StorageTest
         }
     }
 
+    [Fact]
+    public async Task Peers_with_unreadable_markers_do_not_verify_a_new_timeline()
+    {
+        PeerDatabase database = await OpenAsync();
+        NewPeer peer = (await CreateGroupAsync(database))[0];
+        await database.ActivateAsync(peer.Key, "earlier", CancellationToken.None);
+        DatabaseMoment now = await database.ReadMomentAsync(CancellationToken.None), before = now with { Timeline = now.Timeline + 1 };
+        WitnessOptions options = new() { IsShared = true, Memory = new(), Rows = Find };
+
+        ActivatedPeer started = await PeerActivator.ActivateAsync(
+            peer.Key, peer.StorageId, database, options, "test", WaitTimeout, TimeProvider.System, NullLogger.Instance, CancellationToken.None);
+
+        Assert.NotEqual(peer.StorageId, started.Loaded.StorageId);
+
+        IDurabilityMarker Find(PeerKey key, Guid storageId) => key == peer.Key
+            ? new Marker(new MarkerFindings(0, storageId == peer.StorageId ? before : now), () => Task.FromResult<StorageWitness?>(null))
+            : new Marker(new MarkerFindings(0, now), () => throw new UnauthorizedAccessException());
+    }
+
     internal static async Task<IReadOnlyList<NewPeer>> CreateGroupAsync(PeerDatabase database)
     {
         var (clusterId, peers) = GroupBootstrapper.Create(1, _ => GroupBootstrapper.LocationsIn("silo", 3), StateSettings.Default, DateTimeOffset.UtcNow);

@@ -46,6 +46,58 @@ public sealed class InterruptedActivationTests(PostgresServer server) : StorageT
         Assert.True(await DetectsRollbackAsync(database, peer));
     }
 
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(1, false)]
+    [InlineData(1, true)]
+    public async Task A_server_does_not_start_a_peer_until_it_can_read_the_marker(int lostEpochs, bool looksMissing)
+    {
+        (PeerDatabase database, NewPeer peer) = await RestoreAsync(lostEpochs);
+        await using DurabilityMarkerTable table = OpenTable();
+        string path = DurabilityMarkerFile.PathOf(_folder.FullName, peer.StorageId);
+
+        using (new UnreadableFile(path, looksMissing))
+        {
+            GroupStartException rejection = await Assert.ThrowsAsync<GroupStartException>(() => DetectsRollbackAsync(database, peer, rows: Find));
+            Assert.Contains(path, rejection.Message, StringComparison.Ordinal);
+        }
+
+        Assert.Equal(lostEpochs > 0, await DetectsRollbackAsync(database, peer, rows: Find));
+
+        IDurabilityMarker Find(PeerKey key, Guid id) => new SharedDatabaseDurabilityMarker(table, key, id, _folder.FullName, NullLogger.Instance);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_server_does_not_start_a_peer_until_it_can_read_the_record_of_its_last_recovery(bool looksMissing)
+    {
+        (PeerDatabase database, NewPeer peer) = await RestoreAsync(lostEpochs: 0);
+
+        using (new UnreadableFile(await RecordRecoveryAsync(database, peer), looksMissing))
+            await Assert.ThrowsAsync<GroupStartException>(() => DetectsRollbackAsync(database, peer));
+
+        Assert.True(await DetectsRollbackAsync(database, peer));
+    }
+
+    [Fact]
+    public async Task An_application_relies_on_its_row_if_it_cannot_read_its_files()
+    {
+        (PeerDatabase database, NewPeer peer) = await RestoreAsync(lostEpochs: 0);
+        await using DurabilityMarkerTable table = OpenTable();
+        SinglePeerDurabilityMarker marker = new(table, peer.Key, peer.StorageId, _folder.FullName, NullLogger.Instance);
+        StorageMark mark = new(peer.StorageId, 7, 9);
+        await marker.WriteAsync(new StorageWitness(mark, default), CancellationToken.None);
+        using UnreadableFile file = new(DurabilityMarkerFile.PathOf(_folder.FullName, peer.StorageId), looksMissing: false);
+        using UnreadableFile recovery = new(await RecordRecoveryAsync(database, peer), looksMissing: true);
+        WitnessOptions options = new() { IsShared = true, Renews = true, Rows = (_, _) => marker, Folder = _folder.FullName, Memory = new() };
+        PeerEvidenceReader reader = new(database, options, NullLogger.Instance);
+
+        MarkerReading reading = await reader.ReadMarkerAsync(peer.Key, peer.StorageId, CancellationToken.None);
+
+        Assert.Equal(mark, reading.Known?.Mark);
+    }
+
     [Fact]
     public async Task A_connection_that_breaks_during_the_start_does_not_hide_a_rollback()
     {
@@ -57,9 +109,7 @@ public sealed class InterruptedActivationTests(PostgresServer server) : StorageT
         await block.ExecuteNonQueryAsync();
 
         Task<bool> detection = DetectsRollbackAsync(database, peer);
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while (await disconnect.ExecuteScalarAsync(timeout.Token) is null)
-            await Task.Delay(20, timeout.Token);
+        await UntilAsync(async () => await disconnect.ExecuteScalarAsync() is not null, "the blocked activation is disconnected");
         await blocker.RollbackAsync();
 
         Assert.True(await detection);
@@ -99,6 +149,20 @@ public sealed class InterruptedActivationTests(PostgresServer server) : StorageT
         StorageWitness marker = new(new StorageMark(peer.StorageId, restored.Epoch + lostEpochs, restored.WriteSeq), restored.Moment);
         await new DurabilityMarkerFile(_folder.FullName, peer.StorageId).WriteAsync(marker, CancellationToken.None);
         return (database, peer);
+    }
+
+    private DurabilityMarkerTable OpenTable()
+    {
+        PeerDatabaseOptions options = new() { ConnectionString = Server.ConnectionString(Database), AllowFsyncOff = true };
+        return new DurabilityMarkerTable(options, isOnSameServer: true, TimeProvider.System, NullLogger.Instance) { IsOptional = true };
+    }
+
+    /// <summary>Records a recovery that the database lacks, and returns the path of the file.</summary>
+    private async Task<string> RecordRecoveryAsync(PeerDatabase database, NewPeer peer)
+    {
+        RecoveryMarkerStore store = new(database, new WitnessOptions { IsShared = true, Folder = _folder.FullName, Memory = new() }, NullLogger.Instance);
+        await store.RecordAsync(peer.Key, new StorageMark(Guid.NewGuid(), long.MaxValue, 0), known: null, CancellationToken.None);
+        return Assert.Single(_folder.GetFiles("*.recovery")).FullName;
     }
 
     /// <summary>Activates the peer as a new process does, but never runs it.</summary>

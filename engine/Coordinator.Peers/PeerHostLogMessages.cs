@@ -191,7 +191,7 @@ internal static partial class PeerHostLogMessages
     private static partial void StorageRenewed(ILogger log, string why, string holdBack, string? gracePeriod);
 
     [LoggerMessage(3041, LogLevel.Error,
-        "Peer {Peer} cannot read its durability marker. It checks for a database rollback with all other voters instead")]
+        "The durability marker of peer {Peer} cannot be read, so the check for a database rollback relies on the remaining evidence")]
     public static partial void WitnessNotRead(ILogger log, string peer, Exception problem);
 
     [LoggerMessage(3043, LogLevel.Warning, "Failed to delete the obsolete durability marker file {StorageId}. You can delete it manually")]

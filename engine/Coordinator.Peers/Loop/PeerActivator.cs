@@ -58,6 +58,10 @@ internal static class PeerActivator
                         throw new GroupStartException($"Peer {key} cannot be activated: {rejected}");
                 }
             }
+            catch (InaccessibleMarkerException e)
+            {
+                throw new GroupStartException(e.Message);
+            }
             catch (Exception e) when (e is not CorruptRowException && DatabaseConnectionPool.IsFault(e) && time.GetElapsedTime(startedAt) < limit)
             {
                 PeerHostLogMessages.ReactivationWaits(log, key.ToString(), e.Message);

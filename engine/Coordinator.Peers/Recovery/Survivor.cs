@@ -85,6 +85,7 @@ public sealed record SurvivingDatabase(
     /// Checks each surviving peer for a database rollback by using the silo's durability marker files. Returns a copy
     /// of this object that includes the results.
     /// </summary>
+    /// <exception cref="RecoveryException">A marker file is inaccessible.</exception>
     public SurvivingDatabase ComparedWith(string witnessFolder) => this with
     {
         Survivors = [.. Survivors.Select(one => one with { WentBack = Problem(one, witnessFolder) })],
@@ -106,6 +107,10 @@ public sealed record SurvivingDatabase(
         catch (CorruptRowException damaged)
         {
             return damaged.Row;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new RecoveryException(InaccessibleMarkerException.Describe(folder, e));
         }
     }
 }

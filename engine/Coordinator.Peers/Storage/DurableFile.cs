@@ -29,6 +29,24 @@ internal static class DurableFile
     public static string? Read(string path) =>
         File.Exists(path) && File.ReadAllText(path) is var text && text.Any(c => c != '\0' && !char.IsWhiteSpace(c)) ? text : null;
 
+    /// <summary>Returns the file's text, or <see langword="null"/> only if the file is known not to exist.</summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file or its directory is inaccessible.</exception>
+    public static string? ReadUnlessMissing(string path)
+    {
+        const FileAttributes Missing = (FileAttributes)(-1);
+        try
+        {
+            // File.Exists also returns false after an error.
+            return new FileInfo(path).Attributes == Missing ? null : File.ReadAllText(path);
+        }
+        catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            // Another process has just deleted the file.
+            return null;
+        }
+    }
+
     private static void Write(string path, string text, FileStreamOptions options)
     {
         string next = path + ".new";

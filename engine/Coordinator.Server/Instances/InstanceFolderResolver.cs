@@ -53,10 +53,18 @@ internal static class InstanceFolderResolver
         if (!IsWritable(wanted))
             return "that folder is not writable";
         string target = MarkersIn(wanted)!;
-        return MarkersIn(Array.Find(defaults, folder => HasMarkers(folder) && IsWritable(folder))) is { } used && used != target
-            && (ClusterIdFile.Read(target) is not { } cluster || cluster != ClusterIdFile.Read(used))
-                ? $"the durability marker is in {used}. To switch, stop the instances on this machine and move that folder to {target}"
-                : null;
+        if (MarkersIn(Array.Find(defaults, folder => HasMarkers(folder) && IsWritable(folder))) is not { } used || used == target)
+            return null;
+        try
+        {
+            return ClusterIdFile.Read(target) is { } cluster && cluster == ClusterIdFile.Read(used)
+                ? null
+                : $"the durability marker is in {used}. To switch, stop the instances on this machine and move that folder to {target}";
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return $"a durability marker cannot be read: {e.Message.TrimEnd('.')}";
+        }
     }
 
     /// <summary>

@@ -1,4 +1,5 @@
 using Coordinator.Grains;
+using Coordinator.Peers.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
@@ -38,9 +39,5 @@ internal static class ClusterIdFile
     }
 
     /// <summary>Returns the recorded cluster ID, or <see langword="null"/> if the file is missing or invalid.</summary>
-    public static Guid? Read(string folder)
-    {
-        string file = Path.Combine(folder, FileName);
-        return File.Exists(file) && Guid.TryParse(File.ReadAllText(file), out Guid known) ? known : null;
-    }
+    public static Guid? Read(string folder) => Guid.TryParse(DurableFile.ReadUnlessMissing(Path.Combine(folder, FileName)), out Guid known) ? known : null;
 }

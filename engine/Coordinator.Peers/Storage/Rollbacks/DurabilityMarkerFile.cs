@@ -46,12 +46,12 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
     /// </exception>
     public StorageWitness? Read()
     {
-        if (!File.Exists(_path))
+        if (DurableFile.ReadUnlessMissing(_path) is not { } text)
         {
             return null;
         }
 
-        string[] lines = File.ReadAllText(_path, Encoding.UTF8).Split('\n');
+        string[] lines = text.Split('\n');
         if (lines.Length != 9 || lines[0] != Heading || lines[7] != $"checksum {Checksum(lines[..7])}"
             || lines[1] != $"storage {_storageId:D}")
         {

@@ -24,7 +24,8 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
         : recorded.Timeline != now.Timeline ? StorageChange.Timeline
         : StorageChange.None;
 
-    /// <summary>Reads a durability marker. An unreadable marker counts as missing.</summary>
+    /// <summary>Reads a durability marker. A corrupt marker counts as missing.</summary>
+    /// <exception cref="InaccessibleMarkerException">A required file cannot be read.</exception>
     public async Task<MarkerReading> ReadMarkerAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken)
     {
         IDurabilityMarker? marker = options.Of(key, storageId);
@@ -33,10 +34,14 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
         {
             return new MarkerReading(storageId, marker, marker is null ? null : await marker.ReadAsync(cancellationToken), recovery);
         }
-        catch (Exception problem) when (problem is CorruptRowException or IOException or UnauthorizedAccessException)
+        catch (CorruptRowException problem)
         {
             PeerHostLogMessages.WitnessNotRead(log, key.ToString(), problem);
             return new MarkerReading(storageId, marker, null, recovery);
+        }
+        catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
+        {
+            throw new InaccessibleMarkerException(options.Folder, problem);
         }
     }
 
@@ -69,13 +74,20 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
         HashSet<PeerId> verified = own.IsUnverified ? [] : [loaded.Key.Peer];
         foreach ((PeerKey key, StorageMark stored) in positions.Peers.Where(peer => peer.Key != loaded.Key))
         {
-            PeerEvidence other = Compare(key, await ReadMarkerAsync(key, stored.StorageId, cancellationToken), stored, positions.Moment);
-            // After a rollback, a peer that is starting concurrently can repeat the epoch of a lost activation, so that
-            // its row matches its marker again. It counts only after it has recorded the new timeline itself.
-            if (options.PeersMove && own.Rollback is not null)
-                other = other with { HasCurrentMarker = false };
-            if (!other.IsUnverified)
-                verified.Add(key.Peer);
+            try
+            {
+                PeerEvidence other = Compare(key, await ReadMarkerAsync(key, stored.StorageId, cancellationToken), stored, positions.Moment);
+                // After a rollback, a peer that is starting concurrently can repeat the epoch of a lost activation, so
+                // that its row matches its marker again. It counts only after it has recorded the new timeline itself.
+                if (options.PeersMove && own.Rollback is not null)
+                    other = other with { HasCurrentMarker = false };
+                if (!other.IsUnverified)
+                    verified.Add(key.Peer);
+            }
+            catch (InaccessibleMarkerException problem)
+            {
+                PeerHostLogMessages.WitnessNotRead(log, key.ToString(), problem);
+            }
         }
         // Check this last. A recovery deletes the old markers, and a peer without a marker counts as verified.
         if (await database.FindPeerAsync(loaded.Key, cancellationToken) != loaded.StorageId)

@@ -21,12 +21,23 @@ internal static class PreviousStorageDetector
     /// Reads the evidence on this machine. Call this method before reading the database. Otherwise, a cluster that
     /// another process on this machine creates in between would appear to be lost.
     /// </summary>
-    public static ClusterEvidence Read(WitnessOptions marker) => new()
+    /// <exception cref="GroupStartException">The evidence is inaccessible.</exception>
+    public static ClusterEvidence Read(WitnessOptions marker)
     {
-        Known = marker.Folder is null ? null : ClusterIdFile.Read(marker.Folder),
-        HasWrites = marker.Memory is { IsEmpty: false } || HasMarkerFiles(marker.Folder),
-        AcceptsAnyCluster = marker.AcceptsAnyCluster,
-    };
+        try
+        {
+            return new ClusterEvidence
+            {
+                Known = marker.Folder is null ? null : ClusterIdFile.Read(marker.Folder),
+                HasWrites = marker.Memory is { IsEmpty: false } || HasMarkerFiles(marker.Folder),
+                AcceptsAnyCluster = marker.AcceptsAnyCluster,
+            };
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new GroupStartException(InaccessibleMarkerException.Describe(marker.Folder, e));
+        }
+    }
 
     /// <inheritdoc cref="ClusterEvidence.HasOnlyForeignMarkers"/>
     public static bool HasOnlyForeignMarkers(StoredCluster stored, WitnessOptions marker) =>
@@ -64,11 +75,6 @@ internal static class PreviousStorageDetector
             // Ignore a durability marker that records no write. Such a marker was left by an interrupted bootstrap,
             // before its peer communicated with any other peer.
             return new DurabilityMarkerFile(folder, storage).Read() is { } known && (known.Mark.WriteSeq > 0 || known.Verdict is not null);
-        }
-        catch (FileNotFoundException)
-        {
-            // Another process on this machine has just deleted the marker.
-            return false;
         }
         catch (Exception e) when (e is CorruptRowException or IOException or UnauthorizedAccessException)
         {

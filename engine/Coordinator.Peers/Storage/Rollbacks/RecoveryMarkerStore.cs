@@ -15,7 +15,8 @@ internal sealed record RecoveryMarker(Guid ClusterId, Guid StorageId, long Epoch
 /// </summary>
 /// <remarks>
 /// Invariant: a recovery raises the epoch above all earlier ones. In the same cluster, other storage with a lower epoch
-/// therefore predates the recovery. A file that cannot be used is skipped with a warning.
+/// therefore predates the recovery. A corrupt or unwritable file is skipped with a warning. Only an application also
+/// skips an inaccessible one, as it does for its durability marker.
 /// </remarks>
 internal sealed class RecoveryMarkerStore(PeerDatabase database, WitnessOptions options, ILogger log)
 {
@@ -30,6 +31,7 @@ internal sealed class RecoveryMarkerStore(PeerDatabase database, WitnessOptions 
     }
 
     /// <summary>Reads the marker for the database's cluster, or returns <see langword="null"/>.</summary>
+    /// <exception cref="InaccessibleMarkerException">A server cannot read the file.</exception>
     public async Task<RecoveryMarker?> ReadAsync(PeerKey key, CancellationToken cancellationToken)
     {
         if (!options.IsShared)
@@ -55,13 +57,25 @@ internal sealed class RecoveryMarkerStore(PeerDatabase database, WitnessOptions 
     private static string PathOf(string folder, PeerKey key) =>
         Path.Combine(folder, string.Create(CultureInfo.InvariantCulture, $"{key.Group}-{key.Peer.Value}.recovery"));
 
-    private static RecoveryMarker? ReadFile(string path) => DurableFile.Read(path)?.Split(' ', StringSplitOptions.TrimEntries) switch
+    private RecoveryMarker? ReadFile(string path) => ReadText(path)?.Split(' ', StringSplitOptions.TrimEntries) switch
     {
         null => null,
         [var cluster, var storage, var number] when Guid.TryParse(cluster, out Guid clusterId) && Guid.TryParse(storage, out Guid storageId)
             && long.TryParse(number, CultureInfo.InvariantCulture, out long epoch) => new RecoveryMarker(clusterId, storageId, epoch),
         _ => throw new IOException($"The file {path} is corrupt."),
     };
+
+    private string? ReadText(string path)
+    {
+        try
+        {
+            return DurableFile.ReadUnlessMissing(path);
+        }
+        catch (Exception e) when (!options.Renews && e is IOException or UnauthorizedAccessException)
+        {
+            throw new InaccessibleMarkerException(options.Folder, e);
+        }
+    }
 
     private static RecoveryMarker WriteFile(string path, RecoveryMarker marker)
     {

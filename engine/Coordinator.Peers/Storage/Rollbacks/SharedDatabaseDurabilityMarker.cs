@@ -19,6 +19,9 @@ internal sealed class SharedDatabaseDurabilityMarker(DurabilityMarkerTable table
     private readonly IDurabilityMarker _row = table.Of(key with { Peer = PeerId.None }, storageId);
     private readonly DurabilityMarkerFile? _file = folder is null ? null : new DurabilityMarkerFile(folder, storageId);
 
+    /// <summary>Whether <see cref="ReadAsync"/> skips an inaccessible file instead of failing.</summary>
+    public bool SkipsInaccessibleFile { get; init; }
+
     public MarkerFindings Findings { get; private set; }
 
     /// <summary>The epoch in which the identity that <see cref="ReadAsync"/> found was recorded.</summary>
@@ -69,7 +72,7 @@ internal sealed class SharedDatabaseDurabilityMarker(DurabilityMarkerTable table
         {
             return part is null ? null : await part.ReadAsync(cancellationToken);
         }
-        catch (Exception e) when (e is CorruptRowException or IOException or UnauthorizedAccessException)
+        catch (Exception e) when (e is CorruptRowException || (SkipsInaccessibleFile && e is IOException or UnauthorizedAccessException))
         {
             PeerHostLogMessages.WitnessNotRead(log, key.ToString(), e);
             return null;

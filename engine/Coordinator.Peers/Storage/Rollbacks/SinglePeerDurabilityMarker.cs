@@ -10,14 +10,14 @@ namespace Coordinator.Peers.Storage;
 /// <remarks>
 /// A restore or failover rolls back both the row and the peer's data. That rollback is still detected, because the
 /// server identity in the row no longer matches the actual PostgreSQL server. A rollback of the whole PostgreSQL server
-/// does not change the identity, so only the file can reveal it. A file that cannot be written is skipped, as when
+/// does not change the identity, so only the file can reveal it. A file that cannot be used is skipped, as when
 /// the instance starts. Otherwise, a full or read-only disk would block a takeover.
 /// </remarks>
 /// <param name="folder">The directory of the marker file, or <see langword="null"/> if no file is used.</param>
 internal sealed class SinglePeerDurabilityMarker(DurabilityMarkerTable table, PeerKey key, Guid storageId, string? folder, ILogger log) : IDurabilityMarker
 {
     private readonly IDurabilityMarker _row = table.Of(key, storageId);
-    private readonly SharedDatabaseDurabilityMarker _originAndFile = new(table, key, storageId, folder, log);
+    private readonly SharedDatabaseDurabilityMarker _originAndFile = new(table, key, storageId, folder, log) { SkipsInaccessibleFile = true };
     private (long Epoch, DatabaseMoment Moment) _inRow = (-1, default);
     private bool _hasWarned;
 
