@@ -183,17 +183,11 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
                 Key(4), 1, 1, chunk, new byte[SnapshotPointer.ChunkBytes], CancellationToken.None));
         }
 
-        time.Asked.Clear();
-        // Lock the row to block the removal, so that the test can observe the timeout timer. No timer is created if
-        // the command completes before it is awaited.
-        await ExecuteAsync("BEGIN; SELECT FROM coordinator.peer WHERE peer_id = 4 FOR UPDATE");
-        Task<bool> removal = database.RemovePeerAsync(Key(4), StorageId, CancellationToken.None);
         // The assumed minimum disk throughput is 2 MiB per second.
         TimeSpan least = Options().CommandTimeout + TimeSpan.FromSeconds(16 / 2);
-        await UntilAsync(() => Task.FromResult(time.Asked.Any(asked => asked >= least)), "the extended timeout");
-        await ExecuteAsync("COMMIT");
 
-        Assert.True(await removal);
+        await AssertTimeoutAsync(time, least, "peer", async () => Assert.True(await database.RemovePeerAsync(Key(4), StorageId, CancellationToken.None)));
+
         Assert.Equal(0L, await RowsAsync());
     }
 

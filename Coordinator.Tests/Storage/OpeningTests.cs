@@ -46,13 +46,9 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
         // The assumed minimum disk throughput is 2 MiB per second.
         TimeSpan least = Options().CommandTimeout + TimeSpan.FromSeconds(24);
 
-        await database.BootstrapAsync(
-            Guid.NewGuid(), 1, [NewPeer(1) with { SnapshotData = data }], CancellationToken.None);
-
-        Assert.True(time.Asked.Max() >= least);
-        time.Asked.Clear();
-        Assert.Equal(data.Length, (await ActivateAsync(database)).Snapshot.Data.Length);
-        Assert.True(time.Asked.Max() >= least);
+        await AssertTimeoutAsync(
+            time, least, "snapshot_chunk", () => database.BootstrapAsync(Guid.NewGuid(), 1, [NewPeer(1) with { SnapshotData = data }], CancellationToken.None));
+        await AssertTimeoutAsync(time, least, "snapshot_chunk", async () => Assert.Equal(data.Length, (await ActivateAsync(database)).Snapshot.Data.Length));
     }
 
     [Fact]
@@ -80,11 +76,10 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
         for (int i = 1; i <= Entries; i++)
             Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, i, null, Entry(SnapshotIndex + i, data: data))));
 
-        time.Asked.Clear();
-        Assert.Equal(Entries, (await ActivateAsync(database)).Entries.Count);
-
         // The assumed minimum disk throughput is 2 MiB per second.
-        Assert.True(time.Asked.Max() >= Options().CommandTimeout + TimeSpan.FromSeconds(Entries / 2));
+        TimeSpan least = Options().CommandTimeout + TimeSpan.FromSeconds(Entries / 2);
+
+        await AssertTimeoutAsync(time, least, "snapshot_chunk", async () => Assert.Equal(Entries, (await ActivateAsync(database)).Entries.Count));
     }
 
     [Fact]

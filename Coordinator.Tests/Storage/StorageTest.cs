@@ -175,6 +175,20 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         return await waiting;
     }
 
+    /// <summary>Runs an operation, and asserts that it has a timeout of at least <paramref name="least"/>.</summary>
+    /// <param name="table">
+    /// A table whose lock blocks the operation. No timer is created if a command completes before it is awaited.
+    /// </param>
+    private protected async Task AssertTimeoutAsync(LongTimerTimeProvider time, TimeSpan least, string table, Func<Task> operation)
+    {
+        time.Asked.Clear();
+        await ExecuteAsync($"BEGIN; LOCK TABLE coordinator.{table}");
+        Task running = operation();
+        await TestWaits.UntilAsync(() => time.Asked.Any(asked => asked >= least), $"a timeout of at least {least}");
+        await ExecuteAsync("COMMIT");
+        await running;
+    }
+
     protected async Task ExecuteAsync(string sql)
     {
         await using var command = new NpgsqlCommand(sql, Admin);
