@@ -1,7 +1,7 @@
 using static Coordinator.Contracts.ErrorCode;
-using static Coordinator.Server.Http.OpenApiResponseBody;
-using static Coordinator.Server.Http.OpenApiRequestField;
 using static Coordinator.Server.Http.CommonOpenApiFields;
+using static Coordinator.Server.Http.OpenApiRequestField;
+using static Coordinator.Server.Http.OpenApiResponseBody;
 
 namespace Coordinator.Server.Http;
 
