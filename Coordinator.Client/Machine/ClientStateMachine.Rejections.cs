@@ -31,7 +31,7 @@ internal sealed partial class ClientStateMachine
     {
         if (code is not (ErrorCode.Overloaded or ErrorCode.TooManyOpenRequests))
             _quorum.CheckBy(_clock.Monotonic);
-        if (_link.OnRejection(code, message, leaderHint) is { } reason)
+        if (_link.OnRejection(code, message, leaderHint, () => _open.All.Any(MustDrain)) is { } reason)
             DropLink(reason);
     }
 

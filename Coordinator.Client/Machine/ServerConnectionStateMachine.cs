@@ -15,6 +15,9 @@ internal sealed class ServerConnectionStateMachine(
     // has usually finished by then.
     private const int MaxRejections = 4;
 
+    // The time for which a stopping server rejects new requests while it completes the transactions that it accepted.
+    private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(500);
+
     private Phase _phase = Phase.Idle;
     private int _number;
     private int _lastNumber;
@@ -41,6 +44,9 @@ internal sealed class ServerConnectionStateMachine(
 
     // The number of consecutive rejections on this connection that were caused by the state of the connected server.
     private int _rejections;
+
+    // The time from which a rejection ends the connection. It is valid only after MaxRejections rejections.
+    private TimeSpan _leaveAt;
 
     private string _problem = "";
 
@@ -283,8 +289,9 @@ internal sealed class ServerConnectionStateMachine(
     }
 
     /// <summary>Records a rejection that is caused by the state of the server, not by the request.</summary>
+    /// <param name="mustDrain">Returns whether a request in flight would lose its results if it were resent.</param>
     /// <returns>The reason to try another server, or <see langword="null"/> to keep the connection.</returns>
-    public string? OnRejection(ErrorCode code, string message, string leaderHint)
+    public string? OnRejection(ErrorCode code, string message, string leaderHint, Func<bool> mustDrain)
     {
         NoteRejection(code, message);
         if (code == ErrorCode.NotLeader && ServerEndpointParser.Hinted(leaderHint, Endpoint) is { } leader && leader != Endpoint.TrimEnd('/'))
@@ -292,9 +299,11 @@ internal sealed class ServerConnectionStateMachine(
             _hint = leader;
             return $"The server redirected the client to the leader at {leader}.";
         }
-        return ErrorCodeClassifier.IsSiloSpecific(code) && options.Endpoints.Count > 1 && ++_rejections >= MaxRejections
-            ? $"The server rejected {MaxRejections} consecutive requests, most recently with {code}."
-            : null;
+        if (!ErrorCodeClassifier.IsSiloSpecific(code) || options.Endpoints.Count <= 1 || ++_rejections < MaxRejections)
+            return null;
+        if (_rejections == MaxRejections)
+            _leaveAt = code == ErrorCode.Stopping && mustDrain() ? clock.Monotonic + DrainTimeout : clock.Monotonic;
+        return clock.Monotonic >= _leaveAt ? $"The server rejected {_rejections} consecutive requests, most recently with {code}." : null;
     }
 
     private void NoteRejection(ErrorCode code, string message) =>

@@ -126,12 +126,16 @@ public sealed class StreamTests
         Assert.Empty(watch.Delivered);
     }
 
-    [Fact]
-    public void A_Goodbye_frame_moves_the_watch_to_the_next_server()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_Goodbye_frame_moves_the_watch_to_the_next_server(bool watchEndsFirst)
     {
         WatchStreamHost watch = new(endpoints: ["http://one", "http://two"]);
         watch.Receive(WatchStreamHost.Page(6, WatchStreamHost.Put(5)));
 
+        if (watchEndsFirst)
+            watch.Reject(ErrorCode.Stopping);
         watch.Host.Receive(new ServerFrame { Goodbye = new Goodbye { Reason = "stopping" } });
         watch.Host.Connect();
 

@@ -260,16 +260,14 @@ public sealed class WireWatchTests : IAsyncLifetime
 
         Task stopped = silo.StopAsync();
 
-        Assert.NotEmpty((await client.ReceiveAsync())!.Goodbye.Reason);
-        await client.SendAsync(Config(3));
-        List<long> ended = [];
-        while (ended.Count < 3)
-        {
-            ServerFrame frame = (await client.ReceiveAsync())!;
-            Assert.Equal(ErrorCode.Stopping, frame.WatchPage.Error);
-            ended.Add(frame.CorrelationId);
-        }
-        Assert.Equal([1, 2, 3], ended.Order());
+        // Watch pages have their own send queue, so they can arrive before or after the goodbye.
+        List<ServerFrame> frames = [];
+        while (frames.Count < 3)
+            frames.Add((await client.ReceiveAsync())!);
+        frames.Add(await client.RequestAsync(Config(3)));
+        Assert.Equal([0, 1, 2, 3], frames.Select(frame => frame.CorrelationId).Order());
+        Assert.NotEmpty(frames.Single(frame => frame.CorrelationId == 0).Goodbye.Reason);
+        Assert.All(frames.Where(frame => frame.CorrelationId != 0), frame => Assert.Equal(ErrorCode.Stopping, frame.WatchPage.Error));
         await WireConnectionTests.EndGraceAsync(time);
         Assert.Null(await client.ReceiveAsync());
         Assert.Equal((0, 2), (watches.Open, watches.Opened));
