@@ -185,7 +185,7 @@ internal sealed partial class PeerDatabaseBootstrapper
         + "Correct the database names in the configuration, or empty the database if it is a clone.";
 
     /// <summary>Bootstraps a new cluster in the empty databases.</summary>
-    /// <returns><see langword="null"/> if another silo may be running a cluster or is about to bootstrap one.</returns>
+    /// <returns><see langword="null"/> if a cluster might exist, or another silo is about to bootstrap one.</returns>
     private async Task<ClusterBootstrap?> FoundAsync(List<StoredSilo> stored, CancellationToken cancellationToken)
     {
         if (stored.Count % 2 == 0)
@@ -195,6 +195,8 @@ internal sealed partial class PeerDatabaseBootstrapper
                 + $"An even number tolerates no additional failures. You can add more databases later.");
         }
         restore.RecordNoCluster();
+        if (MustWaitForEvidence())
+            return null;
         ClusterEvidence evidence = _evidence with { IsRestore = options.Restore is not null };
         if (evidence is { HasWrites: false, IsRestore: false, AcceptsAnyCluster: false } && marker.HasVotesOrAcksAsync is { } readRows)
             evidence = evidence with { HasWrites = await readRows(cancellationToken) };

@@ -22,13 +22,14 @@ namespace Coordinator.Grains;
 /// </remarks>
 internal sealed partial class PeerDatabaseBootstrapper(
     PeerDatabases databases, PeerStorageLocations locations, OrleansGroupOptions options, RestoreOptionsValidator restore, ClusterIdentityValidator one,
-    WitnessOptions marker, TimeProvider time, ILogger log)
+    WitnessOptions marker, BootstrapWaitReporter notice, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly ClusterBootstrapper _bootstrapper = new(options.Groups, options.State, options.Restore, marker, log);
     private readonly ConcurrentDictionary<string, StoredSilo> _settled = new(StringComparer.Ordinal);
     private ClusterEvidence _evidence = new() { AcceptsAnyCluster = marker.AcceptsAnyCluster };
+    private string? _evidenceProblem;
     private IReadOnlyList<Claim> _late = [];
     private volatile ClusterBootstrap? _bootstrap;
     private volatile ByteString? _found;
@@ -72,7 +73,11 @@ internal sealed partial class PeerDatabaseBootstrapper(
                         one.Accept();
                     else
                         await one.CheckAsync(clusterId, cancellationToken);
-                    ClusterIdFile.TryRemember(marker, clusterId, log);
+                    notice.Report(null);
+                    if (_evidenceProblem is null)
+                        ClusterIdFile.TryRemember(marker, clusterId, log);
+                    else
+                        PeerHostLogMessages.ClusterIdFileSkipped(log, _evidenceProblem);
                     _isBootstrapped = true;
                     return clusterId;
                 }
@@ -89,6 +94,8 @@ internal sealed partial class PeerDatabaseBootstrapper(
                 OrleansLog.FoundingWaits(log, e.Message);
             }
             await Task.Delay(RetryDelay, time, cancellationToken);
+            if (_evidenceProblem is not null)
+                ReadLocalEvidence();
         }
     }
 
@@ -118,9 +125,11 @@ internal sealed partial class PeerDatabaseBootstrapper(
     }
 
     /// <summary>Makes one attempt to find or bootstrap the cluster in the shared database.</summary>
-    /// <returns>The cluster ID, or <see langword="null"/> if this silo must wait for another silo.</returns>
+    /// <returns>The cluster ID, or <see langword="null"/> if this silo must wait.</returns>
     private async Task<Guid?> SettleSharedAsync(CancellationToken cancellationToken)
     {
+        if (MustWaitForEvidence())
+            return null;
         PeerDatabase database = await databases.OpenAsync("(shared)", cancellationToken);
         if (await database.ReadSiloAsync(cancellationToken) is { } silo)
         {
@@ -160,13 +169,22 @@ internal sealed partial class PeerDatabaseBootstrapper(
     {
         try
         {
-            _evidence = PreviousStorageDetector.Read(marker);
+            (_evidence, _evidenceProblem) = (PreviousStorageDetector.Read(marker), null);
+            notice.Report(null);
         }
-        // A server with a shared database needs its files, because nothing else reveals that the database was emptied.
-        catch (GroupStartException e) when (!marker.IsShared || marker.Renews || marker.AcceptsAnyCluster)
+        catch (GroupStartException e)
         {
-            PeerHostLogMessages.ClusterIdFileSkipped(log, e.Message);
+            _evidenceProblem = e.Message;
         }
+    }
+
+    /// <summary>Reports unreadable marker files, which could hide that the databases were emptied.</summary>
+    private bool MustWaitForEvidence()
+    {
+        if (_evidenceProblem is null)
+            return false;
+        notice.Report(_evidenceProblem);
+        return true;
     }
 
     private void LearnShared(IEnumerable<PeerKey> keys)

@@ -116,7 +116,7 @@ internal static class OrleansGroupExtensions
         BootstrapWaitReporter notice = new(text => groups.Hosted.Notice(text), GroupLogger(services));
         return Create<PeerDatabaseBootstrapper>(
             services, new RestoreOptionsValidator(services.GetRequiredService<OrleansGroupOptions>().Restore, others.QueryOtherSilosAsync, notice),
-            new ClusterIdentityValidator(others.QueryOtherSilosAsync, notice, TimeProvider.System), MarkersOf(services),
+            new ClusterIdentityValidator(others.QueryOtherSilosAsync, notice, TimeProvider.System), MarkersOf(services), notice,
             TimeProvider.System, GroupLogger(services));
     }
 

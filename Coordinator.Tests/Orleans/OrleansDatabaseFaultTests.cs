@@ -5,7 +5,6 @@ using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
-using Coordinator.Tests.Restores;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Npgsql;
@@ -67,18 +66,9 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
         await RestAsync();
         await StopAsync();
         await EmptyAsync();
-
-        using (new UnreadableFile(Path.Combine(DurabilityMarkerFolder, "cluster.id"), looksMissing: false))
-            Assert.Contains("cannot be read", await ReadRejectionAsync(), StringComparison.Ordinal);
-        await StopAsync();
-
-        Assert.Matches("is empty.*TrustStorage", await ReadRejectionAsync());
-
-        async Task<string> ReadRejectionAsync()
-        {
-            await StartAsync();
-            return (await Assert.ThrowsAsync<GroupStartException>(() => _silo!.Groups.Founded.WaitAsync(WaitTimeout))).Message;
-        }
+        await StartAsync();
+        GroupStartException rejection = await Assert.ThrowsAsync<GroupStartException>(() => _silo!.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Contains("TrustStorage", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]

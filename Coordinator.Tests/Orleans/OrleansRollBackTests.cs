@@ -180,7 +180,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
             var bootstrap = new PeerDatabaseBootstrapper(
                 databases, places, options, new RestoreOptionsValidator(null, Alone, notice),
                 new ClusterIdentityValidator(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },
-                TimeProvider.System, NullLogger.Instance);
+                notice, TimeProvider.System, NullLogger.Instance);
             await bootstrap.SettleAsync(CancellationToken.None).WaitAsync(WaitTimeout);
             await databases.CloseAsync();
         }
