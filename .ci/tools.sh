@@ -12,6 +12,13 @@ install() {
     "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get -q install -y --no-install-recommends "$1"
 }
 
+# Installs Helm from conda-forge, because Debian has no package for it.
+install_helm() {
+  local folder=$PWD/artifacts/helm
+  [ -x "$folder/bin/helm" ] || micromamba create -q -y -p "$folder" --override-channels -c conda-forge kubernetes-helm || return
+  PATH+=:$folder/bin
+}
+
 install_tools() {
   local tool
   if ! have_postgres && ! install postgresql; then
@@ -24,6 +31,10 @@ install_tools() {
 
   if ! PATH=$PATH:/usr/sbin command -v pgbouncer >/dev/null && ! install pgbouncer; then
     echo "PgBouncer is not installed and could not be installed. Skipping the pooler tests." >&2
+  fi
+
+  if ! command -v helm >/dev/null && ! install_helm; then
+    echo "Helm is not installed and could not be installed with micromamba. Skipping the tests that render the chart." >&2
   fi
 
   for tool in python3:python3 node:nodejs npm:npm ip:iproute2 nft:nftables; do

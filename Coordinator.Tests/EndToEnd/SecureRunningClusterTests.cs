@@ -13,7 +13,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// <summary>
 /// Secures an unsecured cluster under load with three rolling restarts, and checks that no request fails. The cluster
 /// gets TLS, access control, a certificate from a new authority and a new shared secret. The test runs only if
-/// COORDINATOR_CLOSING is set, which scripts/stress/closing-run does.
+/// COORDINATOR_CLOSING is set, which scripts/stress/closing-run and the stress shard do.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]

@@ -8,9 +8,9 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// Runs twenty processes that read a setting through <c>IOptionsMonitor</c>. Checks that a change arrives within a
-/// second, that values survive an outage, and that the processes start from their local copies while the service is
-/// down.
+/// Runs twenty processes that read a setting through <c>IOptionsMonitor</c>. Checks that each change after the first
+/// arrives within a second, that values survive an outage, and that the processes start from their local copies while
+/// the service is down.
 /// </summary>
 /// <remarks>COORDINATOR_SETTINGS_RUN sets the number of changes (scripts/stress/package-runs).</remarks>
 [Collection(SiloProcesses.Name)]
@@ -41,8 +41,10 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
         {
             await silo.ReadyAsync();
             await using CoordinatorClient client = new(home.Address.ToString());
-            await client.Configuration.PutAsync(SettingsFollower.Key, "0");
-            await StartAllAsync(home, "0", startTimeout: null);
+            await client.Configuration.PutAsync(SettingsFollower.Key, "initial");
+            await StartAllAsync(home, "initial", startTimeout: null);
+            // All processes compile their watch code at the same time, so this duration depends on the number of cores.
+            output.WriteLine($"settings: all processes received their first change within {(await ChangeAsync(client, 0)).Max():F1} s");
 
             List<double> seconds = [];
             for (int change = 1; change <= changes; change++)
@@ -74,7 +76,7 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
             caughtUp = await ChangeAsync(client, changes + 2);
             output.WriteLine(
                 $"settings: {Processes} processes started from their copies; after the service restarted, all received a change within {caughtUp.Max():F1} s");
-            Assert.True(seconds[^1] < Promised.TotalSeconds, $"A change took {seconds[^1]:F2} s to reach all processes.");
+            TimingAssert.True(seconds[^1] < Promised.TotalSeconds, $"A change took {seconds[^1]:F2} s to reach all processes.");
         }
         finally
         {
