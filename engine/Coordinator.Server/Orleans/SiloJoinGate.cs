@@ -1,7 +1,9 @@
 using System.Net;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Failover;
 using Orleans;
 using Orleans.Runtime;
@@ -26,7 +28,8 @@ internal sealed class SiloJoinGate(
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        lifecycle.Subscribe(nameof(IMembershipTable), FailureDetector.Stage - 1, starting => table.InitializeMembershipTableAsync(true, starting));
+        lifecycle.Subscribe(nameof(IMembershipTable), FailureDetector.Stage - 1,
+            starting => UseTableAsync(() => table.InitializeMembershipTableAsync(true, starting), starting));
         lifecycle.Subscribe(nameof(SiloJoinGate), FailureDetector.Stage + 1, WaitAsync);
     }
 
@@ -39,10 +42,21 @@ internal sealed class SiloJoinGate(
         previous.Replace(own.SiloAddress);
     }
 
+    /// <summary>
+    /// Waits out a database outage for as long as the server does when it opens the table. An application instance
+    /// repeats its whole start instead, because it must check the database again.
+    /// </summary>
+    private Task UseTableAsync(Func<Task> operation, CancellationToken cancellationToken) => options.IsApplicationInstance
+        ? operation()
+        : DatabaseOpener.WaitAsync(
+            operation, options.Membership is { HasMoved: true } ? TimeSpan.MaxValue : PeerDatabaseOptions.DefaultOpenTimeout, MaxRetryDelay,
+            TimeProvider.System, loggers.CreateLogger("Coordinator"), cancellationToken);
+
     private async Task<bool> CanJoinAsync(SiloAddress? before, CancellationToken cancellationToken)
     {
-        MembershipTableData listed = await table.ReadAllAsync(cancellationToken);
-        SiloAddress[] active = [.. listed.Members.Select(member => member.Item1)
+        MembershipTableData? listed = null;
+        await UseTableAsync(async () => listed = await table.ReadAllAsync(cancellationToken), cancellationToken);
+        SiloAddress[] active = [.. listed!.Members.Select(member => member.Item1)
             .Where(member => member.Status == SiloStatus.Active && !member.SiloAddress.Equals(own.SiloAddress))
             .Select(member => member.SiloAddress)];
         if (active.Length == 0)
