@@ -31,6 +31,27 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         Assert.Null(database.Outage.Problem);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_connection_that_ended_while_idle_fails_only_the_activations_that_used_it(bool isCompact)
+    {
+        PeerDatabase database = await OpenBootstrappedAsync(DirectOptions() with { IsCompact = isCompact, CheckInterval = TimeSpan.FromHours(1) });
+        await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check");
+        LoadedPeer earlier = await ActivateAsync(database);
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(earlier)));
+        Assert.NotNull(await database.ReadEpochsAsync());
+        await ActivateAsync(database, peer: 2);
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(earlier, 2)));
+
+        await ExecuteAsync("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()");
+        LoadedPeer later = await ActivateAsync(database, peer: 2);
+
+        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(later)));
+        Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(earlier, 3)));
+    }
+
     [Fact]
     public async Task A_command_that_times_out_opens_no_connection_for_a_cancel_request()
     {

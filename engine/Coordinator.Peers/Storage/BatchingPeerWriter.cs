@@ -85,10 +85,31 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
                 if (e is TimeoutException)
                     _connections.Writes.Record(startedAt);
                 _connections.CloseAfterTimeout(e);
-                foreach (PeerKey key in _activations.Keys.ToArray())
-                    _activations[key] = (_activations[key].Epoch, Broken);
+                MarkActivationsBroken();
                 throw;
             }
+        }
+    }
+
+    /// <summary>
+    /// Closes the connection if it was lost while it was idle, so that a later activation gets a new one. The peers
+    /// that used it must reactivate (safety rule 4). A running statement is not awaited, because it detects the loss.
+    /// </summary>
+    public void DropLostConnection()
+    {
+        if (!_turn.TryEnter())
+            return;
+        try
+        {
+            if (_statement is { } statement && _connections.RetireIfLost(statement.Connection))
+            {
+                DropStatement();
+                MarkActivationsBroken();
+            }
+        }
+        finally
+        {
+            _turn.Exit();
         }
     }
 
@@ -100,6 +121,12 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             _isDisposed = true;
             DropStatement();
         }
+    }
+
+    private void MarkActivationsBroken()
+    {
+        foreach (PeerKey key in _activations.Keys.ToArray())
+            _activations[key] = (_activations[key].Epoch, Broken);
     }
 
     private void WriteWaiting()

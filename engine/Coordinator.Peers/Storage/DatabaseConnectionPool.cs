@@ -1,3 +1,4 @@
+using System.Data;
 using System.Net.Sockets;
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
@@ -130,6 +131,18 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
             return;
         _source.Reconnect();
         Interlocked.Exchange(ref _onlyShared, null)?.Dispose();
+    }
+
+    /// <summary>
+    /// Returns whether an idle connection is known to be unusable, without sending anything. In that case, the pool
+    /// closes it when it is returned, and also closes the other idle connections.
+    /// </summary>
+    public bool RetireIfLost(NpgsqlConnection idle)
+    {
+        if (idle.State == ConnectionState.Open && !_source.IsOutdated(idle) && !NpgsqlSocketAccessor.HasEnded(idle))
+            return false;
+        _source.Reconnect();
+        return true;
     }
 
     /// <summary>Verifies that the connection's database is writable.</summary>

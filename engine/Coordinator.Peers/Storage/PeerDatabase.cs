@@ -311,8 +311,13 @@ public sealed class PeerDatabase : IAsyncDisposable
         ActivateAsync(key, owner, reached: default, cancellationToken);
 
     /// <summary>Takes over the peer, unless its row is behind <paramref name="reached"/> only in its epoch.</summary>
-    internal Task<ActivationResult> ActivateAsync(PeerKey key, string owner, StorageMark reached, CancellationToken cancellationToken) =>
-        _activations.ActivateAsync(key, owner, reached, cancellationToken);
+    internal Task<ActivationResult> ActivateAsync(PeerKey key, string owner, StorageMark reached, CancellationToken cancellationToken)
+    {
+        // Nothing uses these connections while no peer of this database runs here, so their loss goes unnoticed.
+        _writer.DropLostConnection();
+        _epochs.DropLostConnection();
+        return _activations.ActivateAsync(key, owner, reached, cancellationToken);
+    }
 
     /// <summary>
     /// Activates the peer again with a new epoch after a write had an unknown outcome, unless another activation has

@@ -30,6 +30,7 @@ internal sealed class PeerEpochReader : IAsyncDisposable
     private readonly ReadOnlyDatabaseDetector _readOnlyCheck;
     private volatile NpgsqlCommand? _command;
     private int _generation;
+    private bool _mightBeLost;
 
     public PeerEpochReader(DatabaseConnectionPool connections, PeerThreads threads, ILogger log)
     {
@@ -54,6 +55,9 @@ internal sealed class PeerEpochReader : IAsyncDisposable
         if (_command is null)
             _waiting.TryAdd(new PendingRead(key, ended: null));
     }
+
+    /// <summary>Makes the next read replace the connection if it was lost while it was idle.</summary>
+    public void DropLostConnection() => Volatile.Write(ref _mightBeLost, true);
 
     public async ValueTask DisposeAsync()
     {
@@ -86,6 +90,9 @@ internal sealed class PeerEpochReader : IAsyncDisposable
                 _generation = generation;
                 Drop();
             }
+
+            if (Interlocked.Exchange(ref _mightBeLost, false) && _command?.Connection is { } idle && _connections.RetireIfLost(idle))
+                Drop();
 
             NpgsqlCommand command = _command ??= NpgsqlBlockingIoExtensions.Open(PrepareAsync);
             ((NpgsqlParameter<int[]>)command.Parameters[0]).TypedValue = Array.ConvertAll(keys, key => key.Group);

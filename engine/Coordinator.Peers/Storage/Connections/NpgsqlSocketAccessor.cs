@@ -56,6 +56,22 @@ internal static class NpgsqlSocketAccessor
     public static bool HasBufferedInput(NpgsqlConnection connection) =>
         ConnectorOf(connection) is { } connector && ReadBuffer?.GetValue(connector) is { } buffer && BytesLeft?.GetValue(buffer) is > 0;
 
+    /// <summary>
+    /// Returns whether an idle connection that listens to no channel has ended. The only input on such a connection is
+    /// the server's final error, the end of the stream or a network error.
+    /// </summary>
+    public static bool HasEnded(NpgsqlConnection connection)
+    {
+        try
+        {
+            return Of(connection).Poll(0, SelectMode.SelectRead);
+        }
+        catch (Exception e) when (e is ObjectDisposedException or SocketException)
+        {
+            return true;
+        }
+    }
+
     private static object? ConnectorOf(NpgsqlConnection connection) => ConnectorField is not null
         ? ConnectorField.GetValue(connection)
         : throw new DatabaseRefusedException(
