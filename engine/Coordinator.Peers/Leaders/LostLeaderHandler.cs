@@ -34,6 +34,19 @@ internal static class LostLeaderHandler
     }
 
     /// <summary>
+    /// Schedules the campaign of a restarted peer whose rollback check took an election timeout, as it does while a
+    /// voter is missing. Raft's timer starts only after the check, so the group would wait for a second timeout.
+    /// </summary>
+    public static async Task CampaignAfterLongCheckAsync(PeerLoop restarted, TimeProvider time)
+    {
+        ReplicaStatus before = restarted.Status;
+        // The extra turn lets an existing leader make contact. A new term means that another peer is campaigning.
+        await Task.Delay(Turn * (1 + TurnOf(restarted.Peer, restarted, before)), time);
+        if (restarted.Status is { Role: RaftState.Follower, Leader.IsNone: true } status && status.Term == before.Term)
+            restarted.Post(replica => replica.Campaign());
+    }
+
+    /// <summary>
     /// Makes the first remaining voter campaign once more if its election stalls. A lost machine is detected at about
     /// the time at which the election timers expire, so the turns cannot prevent every split vote.
     /// </summary>

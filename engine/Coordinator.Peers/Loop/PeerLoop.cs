@@ -62,6 +62,7 @@ public sealed class PeerLoop : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly long _startedAt;
+    private readonly long _electionTimeoutUs;
     private readonly PeerTickSubscription _ticks;
     private readonly MessageCoalescer _outgoing;
     private readonly bool _isShared;
@@ -91,6 +92,7 @@ public sealed class PeerLoop : IAsyncDisposable
         _sessionEnded = sessionEnded;
         _leadershipChanged = leadershipChanged;
         _startedAt = time.GetTimestamp();
+        _electionTimeoutUs = options.ElectionTimeoutUs;
         StorageId = activated.Loaded.StorageId;
         _isShared = activated.IsShared;
         Database = database;
@@ -295,7 +297,11 @@ public sealed class PeerLoop : IAsyncDisposable
                     _replica.Campaign();
                 break;
             case PeerLoopInput.DurabilityMarkerRecorded recorded:
+                // The first activation is excluded, because a new group has its own order of candidates.
+                bool isLongCheck = _replica.Service == ServiceState.Comparing && recorded.Mark.Epoch > 1 && NowUs() >= _electionTimeoutUs;
                 _replica.WitnessRecorded(recorded.Mark);
+                if (isLongCheck && _replica.Service == ServiceState.Running)
+                    _ = LostLeaderHandler.CampaignAfterLongCheckAsync(this, _time);
                 break;
             case PeerLoopInput.RolledBack rolledBack:
                 _replica.WentBack(rolledBack.Why);
