@@ -44,12 +44,30 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         await ActivateAsync(database, peer: 2);
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(earlier, 2)));
 
-        await ExecuteAsync("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()");
+        await EndConnectionsAsync();
         LoadedPeer later = await ActivateAsync(database, peer: 2);
 
         Assert.NotNull(await database.ReadEpochsAsync());
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(later)));
         Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(earlier, 3)));
+    }
+
+    [Fact]
+    public async Task An_activation_after_a_lost_connection_does_not_make_every_running_peer_reactivate()
+    {
+        PeerDatabase database = await OpenBootstrappedAsync(DirectOptions());
+        LoadedPeer[] running = [await ActivateAsync(database), await ActivateAsync(database, peer: 2)];
+        foreach (LoadedPeer peer in running)
+        {
+            database.AddRunningPeer(peer);
+            Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer)));
+        }
+
+        await EndConnectionsAsync();
+        await UntilAsync(async () => await database.ActivateAsync(Key(3), "test", default) is ActivationResult.Activated, "the activation");
+
+        Assert.NotEqual(WriteOutcome.Committed, await database.WriteAsync(Write(running[0], 2)));
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(running[1], 2)));
     }
 
     [Fact]
@@ -136,6 +154,9 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         }
         return peer;
     }
+
+    private Task EndConnectionsAsync() =>
+        ExecuteAsync("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()");
 
     private Task OnUpdateAsync(string statement) => ExecuteAsync(
         $"""

@@ -106,6 +106,7 @@ public sealed class PeerLoop : IAsyncDisposable
             PeerHostLogMessages.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
         _outgoing = new MessageCoalescer(Send, PostTick, time);
         _ticks = new PeerTickSubscription(options, PostTick, time);
+        database.AddRunningPeer(this);
         // Opening a connection can need the thread pool, which might be starved by the time of the first read.
         if (IsAlone)
             database.ConnectForEpochReads(Key);
@@ -212,6 +213,7 @@ public sealed class PeerLoop : IAsyncDisposable
         _outgoing.Dispose();
         _ticks.Stop();
         await _storage.DisposeAsync();
+        Database.RemoveRunningPeer(this);
     }
 
     private bool TryPostRequest<TFuture>(TFuture future, Action<ReplicaMachine, TFuture> submit)

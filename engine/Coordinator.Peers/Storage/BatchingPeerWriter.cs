@@ -93,7 +93,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
 
     /// <summary>
     /// Closes the connection if it was lost while it was idle, so that a later activation gets a new one. The peers
-    /// that used it must reactivate (safety rule 4). A running statement is not awaited, because it detects the loss.
+    /// that used it must reactivate (safety rule 4). Does nothing while a statement is running.
     /// </summary>
     public void DropLostConnection()
     {

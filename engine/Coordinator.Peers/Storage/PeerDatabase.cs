@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.ComponentModel;
 using Coordinator.Peers.Storage;
 using Coordinator.Peers.Threads;
@@ -19,6 +20,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     private readonly PeerActivationStore _activations;
     private readonly PeerDatabaseOptions _options;
     private readonly DatabaseHealthMonitor _monitor;
+    private readonly ConcurrentDictionary<object, bool> _runningPeers = [];
     private BatchingPeerWriter _writer;
     private PeerEpochReader _epochs;
 
@@ -314,8 +316,12 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal Task<ActivationResult> ActivateAsync(PeerKey key, string owner, StorageMark reached, CancellationToken cancellationToken)
     {
         // Nothing uses these connections while no peer of this database runs here, so their loss goes unnoticed.
-        _writer.DropLostConnection();
-        _epochs.DropLostConnection();
+        // Running peers detect it themselves. Replacing their connection here would make all of them reactivate.
+        if (_runningPeers.IsEmpty)
+        {
+            _writer.DropLostConnection();
+            _epochs.DropLostConnection();
+        }
         return _activations.ActivateAsync(key, owner, reached, cancellationToken);
     }
 
@@ -419,6 +425,11 @@ public sealed class PeerDatabase : IAsyncDisposable
 
     /// <inheritdoc cref="DatabaseConnectionPool.RunInBackground"/>
     internal Task RunInBackground(Func<Task> work) => _connections.RunInBackground(work);
+
+    /// <summary>Records that a peer uses the connections for writes and epoch reads.</summary>
+    internal void AddRunningPeer(object peer) => _runningPeers[peer] = true;
+
+    internal void RemoveRunningPeer(object peer) => _runningPeers.TryRemove(peer, out _);
 
     /// <summary>Starts opening the connection for epoch reads, unless it is open.</summary>
     internal void ConnectForEpochReads(PeerKey key) => _epochs.Connect(key);
