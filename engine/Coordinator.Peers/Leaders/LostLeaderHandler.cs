@@ -37,13 +37,27 @@ internal static class LostLeaderHandler
     /// Schedules the campaign of a restarted peer whose rollback check took an election timeout, as it does while a
     /// voter is missing. Raft's timer starts only after the check, so the group would wait for a second timeout.
     /// </summary>
-    public static async Task CampaignAfterLongCheckAsync(PeerLoop restarted, TimeProvider time)
+    /// <remarks>Call this method on the peer's loop, in the turn that ends the check.</remarks>
+    public static void CampaignAfterLongCheck(PeerLoop restarted, ReplicaMachine replica, TimeProvider time)
     {
-        ReplicaStatus before = restarted.Status;
-        // The extra turn lets an existing leader make contact. A new term means that another peer is campaigning.
-        await Task.Delay(Turn * (1 + TurnOf(restarted.Peer, restarted, before)), time);
-        if (restarted.Status is { Role: RaftState.Follower, Leader.IsNone: true } status && status.Term == before.Term)
-            restarted.Post(replica => replica.Campaign());
+        // The peer knows a leader only from buffered messages. That leader might have lost its quorum in the meantime.
+        ReplicaStatus current = replica.GetStatus();
+        if (!current.Leader.IsNone)
+            replica.ForgetLeader(current.Leader);
+        _ = CampaignInTermAsync(restarted, current.Leader.IsNone ? restarted.Status : current, time);
+    }
+
+    /// <summary>
+    /// Schedules the campaign of a follower without a leader if the message is a pre-vote from a peer with a shorter
+    /// log. While a voter is missing, the sender cannot win, and the group would wait for this follower's timeout.
+    /// </summary>
+    public static void CampaignIfAhead(PeerLoop receiver, Message message, TimeProvider time)
+    {
+        if (message.Type == MessageType.PreVote && receiver.Status is { Service: ServiceState.Running, Leader.IsNone: true } status
+            && message.Index < status.LastIndex)
+        {
+            _ = CampaignInTermAsync(receiver, status, time);
+        }
     }
 
     /// <summary>
@@ -76,6 +90,14 @@ internal static class LostLeaderHandler
             await Task.Delay(CheckInterval, time);
         }
         return false;
+    }
+
+    private static async Task CampaignInTermAsync(PeerLoop follower, ReplicaStatus before, TimeProvider time)
+    {
+        // The extra turn lets an existing leader make contact. A new term means that another peer is campaigning.
+        await Task.Delay(Turn * (1 + TurnOf(follower.Peer, follower, before)), time);
+        if (follower.Status is { Role: RaftState.Follower, Leader.IsNone: true } status && status.Term == before.Term)
+            follower.Post(replica => replica.Campaign());
     }
 
     private static int CountEarlierTurns(PeerLoop follower, ReplicaStatus status, PeerId leader, Func<PeerRecord, bool> isUp) =>

@@ -270,6 +270,7 @@ public sealed class PeerLoop : IAsyncDisposable
             case PeerLoopInput.FromPeer message:
                 Interlocked.Decrement(ref _messages);
                 _replica.Receive(message.Envelope);
+                LostLeaderHandler.CampaignIfAhead(this, message.Envelope.Message, _time);
                 break;
             case PeerLoopInput.Request request:
                 Interlocked.Decrement(ref _requests);
@@ -303,7 +304,7 @@ public sealed class PeerLoop : IAsyncDisposable
                 bool isLongCheck = _replica.Service == ServiceState.Comparing && recorded.Mark.Epoch > 1 && NowUs() >= _electionTimeoutUs;
                 _replica.WitnessRecorded(recorded.Mark);
                 if (isLongCheck && _replica.Service == ServiceState.Running)
-                    _ = LostLeaderHandler.CampaignAfterLongCheckAsync(this, _time);
+                    LostLeaderHandler.CampaignAfterLongCheck(this, _replica, _time);
                 break;
             case PeerLoopInput.RolledBack rolledBack:
                 _replica.WentBack(rolledBack.Why);
