@@ -176,6 +176,10 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         };
     }
 
-    private Task<WriteOutcome> WriteToMissingPeerAsync() => database.WriteAsync(
-        new PeerWrite { Key = Nobody, Epoch = 1, WriteSeq = 1, HardState = default });
+    private Task<WriteOutcome> WriteToMissingPeerAsync()
+    {
+        // Like a peer's loop, the client registers before its first write.
+        database.AddRunningPeer(this);
+        return database.WriteAsync(new PeerWrite { Key = Nobody, Epoch = 1, WriteSeq = 1, HardState = default });
+    }
 }
