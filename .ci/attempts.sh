@@ -5,11 +5,11 @@ allowance=600
 passed=0 skipped=0 failed= reports=
 
 # Runs tests and writes the result files to the directory $1. Failed tests are evaluated later from those files, so only
-# another error fails the function.
+# another error fails the function. A run without progress is aborted, and its output names the tests that hang.
 attempt() {
   local folder=$1
   shift
-  dotnet test Coordinator.sln --logger trx --results-directory "$folder" "$@" </dev/null ||
+  dotnet test Coordinator.sln --logger trx --results-directory "$folder" --blame-hang-timeout 15m --blame-hang-dump-type none "$@" </dev/null ||
     { [ -n "$(tests_that Failed "$folder"/*.trx)" ] && ! grep -qs 'run was aborted' "$folder"/*.trx; }
 }
 
