@@ -94,6 +94,22 @@ public sealed class GrainApiDeploymentTests(PostgresServer server) : SiloScenari
         Assert.Equal(ErrorCode.Stopping, (await Assert.ThrowsAsync<CoordinatorGrainException>(() => key.PutAsync("rejected"))).Code);
     }
 
+    [Fact]
+    public async Task A_retry_after_the_disposal_of_the_silo_reports_the_stop()
+    {
+        TestSilo silo = await StartAsync(Options());
+        await ReadyAsync();
+        TaskCompletionSource interrupted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task acquire = GrainCallFaults.InjectAsync(_ => interrupted.Task, () => silo.Grains.GetGrain<ILockGrain>("a").TryAcquireAsync(Long));
+        Task write = GrainCallFaults.InjectAsync(_ => interrupted.Task, () => silo.Grains.GetGrain<IConfigurationGrain>("a").PutAsync("value"));
+
+        await StopAsync(silo);
+        interrupted.SetException(new SiloUnavailableException());
+
+        Assert.Equal(ErrorCode.Stopping, (await Assert.ThrowsAsync<CoordinatorGrainException>(() => acquire)).Code);
+        Assert.Equal(ErrorCode.OutcomeUnknown, (await Assert.ThrowsAsync<CoordinatorGrainException>(() => write)).Code);
+    }
+
     protected override void Configure(ISiloBuilder silo) => silo.AddOutgoingGrainCallFilter<GrainCallFaults>();
 }
 

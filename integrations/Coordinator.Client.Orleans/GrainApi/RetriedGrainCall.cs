@@ -40,6 +40,11 @@ internal static class RetriedGrainCall
                 attempt = send();
                 return await attempt.WaitAsync(Min(responseTimeout, remaining), cancellationToken).ConfigureAwait(false);
             }
+            catch (ObjectDisposedException) when (attempt is null)
+            {
+                // The host can be disposed during the retry delay. The grain proxy then fails without sending.
+                throw new CoordinatorGrainException(ErrorCode.Stopping, "Stopping. The caller's silo or Orleans client has stopped.") { IsFinal = true };
+            }
             catch (Exception e) when (IsTransient(e))
             {
                 attempt?.Ignore();
@@ -73,13 +78,14 @@ internal static class RetriedGrainCall
     }
 
     /// <summary>Repeats a call that frees a grant. An outage extends the grant, so the limit exceeds its TTL.</summary>
-    public static Task CleanUpAsync(Func<Task> send, TimeSpan ttl) => RunAsync(
-        async () =>
-        {
-            await send().ConfigureAwait(false);
-            return true;
-        },
-        Min(ttl, Limits.TtlMax) + TimeSpan.FromHours(1), CancellationToken.None);
+    public static Task CleanUpAsync(Func<Task> send, TimeSpan ttl) =>
+        RunAsync(() => WithResultAsync(send()), Min(ttl, Limits.TtlMax) + TimeSpan.FromHours(1), CancellationToken.None);
+
+    private static async Task<bool> WithResultAsync(Task call)
+    {
+        await call.ConfigureAwait(false);
+        return true;
+    }
 
     private static TimeSpan Min(TimeSpan first, TimeSpan second) => first < second ? first : second;
 
