@@ -110,6 +110,27 @@ public sealed class GrainApiDeploymentTests(PostgresServer server) : SiloScenari
         Assert.Equal(ErrorCode.OutcomeUnknown, (await Assert.ThrowsAsync<CoordinatorGrainException>(() => write)).Code);
     }
 
+    [Fact]
+    public async Task A_write_that_is_canceled_after_the_disposal_of_the_silo_has_an_unknown_outcome()
+    {
+        TestSilo silo = await StartAsync(Options());
+        await ReadyAsync();
+        IConfigurationGrain key = silo.Grains.GetGrain<IConfigurationGrain>("a");
+        using CancellationTokenSource cancellation = new();
+        Task unanswered = new TaskCompletionSource().Task;
+        Task[] writes =
+        [
+            GrainCallFaults.InjectAsync(_ => unanswered, () => key.PutAsync("value", cancellationToken: cancellation.Token)),
+            GrainCallFaults.InjectAsync(_ => unanswered, () => key.DeleteAsync(cancellationToken: cancellation.Token)),
+        ];
+
+        await StopAsync(silo);
+        await cancellation.CancelAsync();
+
+        foreach (Task write in writes)
+            Assert.Equal(ErrorCode.OutcomeUnknown, (await Assert.ThrowsAsync<CoordinatorGrainException>(() => write)).Code);
+    }
+
     protected override void Configure(ISiloBuilder silo) => silo.AddOutgoingGrainCallFilter<GrainCallFaults>();
 }
 

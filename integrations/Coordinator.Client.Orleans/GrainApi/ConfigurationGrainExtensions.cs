@@ -105,8 +105,21 @@ public static class ConfigurationGrainExtensions
         catch (OperationCanceledException)
         {
             // The abandoned call must not overwrite the caller's next write (safety rule 30).
-            await RetriedGrainCall.RunAsync(() => send(true), CancellationToken.None).ConfigureAwait(false);
+            await WithdrawAsync(() => send(true)).ConfigureAwait(false);
             throw;
+        }
+    }
+
+    private static async Task WithdrawAsync<T>(Func<Task<T>> withdraw)
+    {
+        try
+        {
+            await RetriedGrainCall.RunAsync(withdraw, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (CoordinatorGrainException e) when (e.Code != ErrorCode.OutcomeUnknown)
+        {
+            // The error applies to the withdrawal. The write itself can still take effect (safety rule 15).
+            throw new CoordinatorGrainException(ErrorCode.OutcomeUnknown, $"OutcomeUnknown. The canceled write could not be withdrawn. {e.Message}");
         }
     }
 }
