@@ -91,9 +91,13 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
     {
         PeerDatabase database = await OpenBootstrappedAsync(WithShortTimeout(Options()));
         LoadedPeer peer = await ActivateAsync(database);
-        await OnUpdateAsync("PERFORM pg_sleep(0.25)");
+        await OnUpdateAsync("PERFORM pg_advisory_xact_lock(1), pg_sleep(0.25)");
+        // The lock makes the first write time out even if its timer fires late.
+        await ExecuteAsync("SELECT pg_advisory_lock(1)");
+        Assert.NotEqual(WriteOutcome.Committed, await database.WriteAsync(Write(peer)).WaitAsync(WaitTimeout));
+        await ExecuteAsync("SELECT pg_advisory_unlock(1)");
 
-        Assert.True((await WriteUntilCommittedAsync(database, peer)).Epoch > peer.Epoch);
+        await WriteUntilCommittedAsync(database, await ReactivatedAsync(database, peer));
     }
 
     [Fact]
