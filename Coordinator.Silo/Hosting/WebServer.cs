@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Coordinator.Contracts;
 using Coordinator.Peers.Startup;
 using Coordinator.Server.Hosts;
+using Coordinator.Server.Http;
 using Coordinator.Server.Telemetry;
 using Coordinator.Silo.Http;
 using Coordinator.Silo.Telemetry;

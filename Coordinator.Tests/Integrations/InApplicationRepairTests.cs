@@ -3,6 +3,7 @@ using Coordinator.Configuration;
 using Coordinator.Grains;
 using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
+using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;

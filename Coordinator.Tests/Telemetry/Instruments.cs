@@ -4,7 +4,7 @@ using System.Runtime.CompilerServices;
 using Coordinator.Client.Telemetry;
 using Coordinator.Hosting;
 using Coordinator.Peers;
-using Coordinator.Server.Hosts;
+using Coordinator.Server.Http;
 using Coordinator.Server.Telemetry;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Telemetry;

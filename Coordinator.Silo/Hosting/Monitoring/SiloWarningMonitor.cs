@@ -2,6 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Coordinator.Server.Hosts;
+using Coordinator.Server.Http;
 using Coordinator.Silo.Backups;
 using ClockOffset = Coordinator.Peers.ClockOffset;
 using ProgramVersion = Coordinator.Peers.BuildVersion;

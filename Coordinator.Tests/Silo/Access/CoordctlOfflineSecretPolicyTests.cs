@@ -1,6 +1,5 @@
 using Coordinator.Contracts;
 using Coordinator.Server.Access;
-using Coordinator.Server.Instances;
 using Coordinator.Tests.State;
 using Google.Protobuf;
 

@@ -5,6 +5,7 @@ using Coordinator.Installation.Operator;
 using Coordinator.Peers;
 using Coordinator.Replica.State;
 using Coordinator.Server.Hosts;
+using Coordinator.Server.Http;
 using Coordinator.Silo.Hosting;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Peers;

@@ -6,6 +6,7 @@ using Coordinator.InApplication;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.State;
+using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;

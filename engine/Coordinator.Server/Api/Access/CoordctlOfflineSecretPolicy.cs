@@ -1,9 +1,8 @@
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
-using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 
-namespace Coordinator.Server.Instances;
+namespace Coordinator.Server.Access;
 
 /// <summary>
 /// Determines how <c>coordctl</c> treats secret values while no instance runs. The application's options are unknown

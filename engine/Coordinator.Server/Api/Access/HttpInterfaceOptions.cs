@@ -59,7 +59,7 @@ public sealed class HttpInterfaceOptions
     internal EffectiveSecretOptions Secrets { get; set; } = new();
 
     /// <summary>The secret handling of <c>coordctl</c> when it serves its own requests, or null in a server.</summary>
-    internal Server.Instances.CoordctlOfflineSecretPolicy? Offline { get; init; }
+    internal CoordctlOfflineSecretPolicy? Offline { get; init; }
 
     /// <summary>
     /// Gets or sets the prefixes of the configuration keys whose changes must be validated before they are applied. The

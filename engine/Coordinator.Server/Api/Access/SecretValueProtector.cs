@@ -2,7 +2,6 @@ using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Peers;
-using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
 using Google.Protobuf.Collections;

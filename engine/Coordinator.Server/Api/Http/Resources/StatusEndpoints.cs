@@ -1,7 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Server.Access;
-using Coordinator.Server.Hosts;
 
 namespace Coordinator.Server.Http;
 
