@@ -12,7 +12,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     /// The most partitions that a host can start in a <see cref="RebalancingInterval"/>. A larger step would stop
     /// partitions long before their new owner can start them.
     /// </summary>
-    private const int MovesPerStep = 200;
+    private const int MovesPerStep = PartitionStartWindow.MaxStartsPerSecond;
 
     private static readonly TimeSpan RebalancingInterval = TimeSpan.FromSeconds(1);
 

@@ -6,7 +6,11 @@ namespace Coordinator.Client.Partitions;
 /// </summary>
 internal sealed class PartitionStartWindow
 {
-    private const int MinSize = 16, InitialSize = 32, MaxSize = 128;
+    /// <summary>The highest rate at which a host starts partitions.</summary>
+    public const int MaxStartsPerSecond = 200;
+    public const int MinSize = 16;
+
+    private const int InitialSize = 32, MaxSize = 128;
     private static readonly TimeSpan MaxStartDelay = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<string, TimeSpan> _acquiredAt = [];

@@ -35,6 +35,51 @@ public sealed class PartitionHandoverTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Slow_cleanups_overlap_instead_of_running_in_waves()
+    {
+        await using TestCluster cluster = new(new TestClusterOptions { InactivityTimeout = TimeSpan.FromMinutes(1) });
+        using CancellationTokenSource stopOld = new(), stopNew = new();
+        Task old = RunAsync(cluster, cluster.CreateClient(), 500, stopOld.Token, cleanup: 3 * Second);
+        await cluster.AdvanceAsync(6 * Second);
+        Task successor = RunAsync(cluster, cluster.CreateClient(), 500, stopNew.Token);
+        await cluster.AdvanceAsync(Second);
+
+        await stopOld.CancelAsync();
+        await cluster.AdvanceAsync(7 * Second);
+
+        Assert.True(old.IsCompletedSuccessfully, $"Only {_gaps.Count} partitions have moved.");
+        Assert.Equal(500, _gaps.Count);
+        Assert.InRange(_gaps.Max(), TimeSpan.Zero, Second);
+        await stopNew.CancelAsync();
+        await successor.WaitAsync(TimeSpan.FromMinutes(1));
+    }
+
+    [Theory]
+    [InlineData(16, "cleans up", true, 100)]
+    [InlineData(15, "cleans up", true, 0)]
+    [InlineData(16, "has returned", true, 0)]
+    [InlineData(16, "is no longer awaited", true, 0)]
+    [InlineData(16, "cleans up", false, 0)]
+    public void Partitions_stop_early_only_while_many_slow_cleanups_of_a_stopping_member_block_successors(int count, string work, bool isStopping, int expected)
+    {
+        PartitionHandoverQueue queue = new(20 * Second);
+        string[] names = [.. PartitionSet.OfCount(500).Names.Order(StringComparer.Ordinal)];
+        Array.ForEach(names, queue.Add);
+        if (isStopping)
+            queue.Stop();
+        HashSet<string> awaited = [.. names.Take(count)];
+        queue.Observed(awaited, TimeSpan.Zero);
+        Assert.Equal(count, queue.Advance(TimeSpan.Zero, []).Length);
+        if (work == "has returned")
+            queue.Remove(names[0]);
+
+        queue.Observed(work == "is no longer awaited" ? [] : awaited, Second / 2);
+
+        Assert.Equal(names.Skip(count).Take(expected), queue.Advance(Second / 2, []));
+    }
+
+    [Fact]
     public async Task Members_that_stop_together_do_not_wait_for_each_other()
     {
         await using TestCluster cluster = new();
@@ -284,7 +329,7 @@ public sealed class PartitionHandoverTests
         return client;
     }
 
-    private Task RunAsync(TestCluster cluster, CoordinatorClient client, int count, CancellationToken exit)
+    private Task RunAsync(TestCluster cluster, CoordinatorClient client, int count, CancellationToken exit, TimeSpan cleanup = default)
     {
         PartitionStartPacer pacer = new();
         PartitionMember? member = null;
@@ -300,6 +345,7 @@ public sealed class PartitionHandoverTests
             if (_stoppedAt.TryRemove(partition, out DateTimeOffset stopped))
                 _gaps.Enqueue(cluster.Time.GetUtcNow() - stopped);
             await Task.Delay(Timeout.Infinite, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(cleanup, cluster.Time, CancellationToken.None);
             _stoppedAt[partition] = cluster.Time.GetUtcNow();
         }
     }
