@@ -3,6 +3,7 @@ using Coordinator.Peers;
 using Coordinator.Peers.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans;
@@ -89,6 +90,7 @@ internal static class OrleansGroupExtensions
         .AddSingleton(_ => new PeerActivationBackoff(TimeProvider.System))
         .AddSingleton<ForwardedRequestTracker>()
         .AddSingleton<SiloPollScheduler>()
+        .AddSingleton(services => new DrainSignal(services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? CancellationToken.None))
         .AddSingleton<LocalSiloCapabilityReporter>()
         .AddSingleton<SiloNameResolver>()
         .AddSingleton<LocalPeerReportBuilder>()

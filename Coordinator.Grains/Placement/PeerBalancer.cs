@@ -136,7 +136,7 @@ internal sealed class PeerBalancer(
         PeerKey key = hosted.Key;
         bool waits = hosted.Runs
             ? !abilities.Reaches(key)
-            : !abilities.CanRun(whereabouts.Own, key) && !groups[key.Group].RunsElsewhere(key.Peer);
+            : abilities.AbilityOf(whereabouts.Own, key) < SiloEligibility.Draining && !groups[key.Group].RunsElsewhere(key.Peer);
         return waits && whereabouts.PeerSilos().Any(host => abilities.CanRun(host.Silo, key));
     }
 

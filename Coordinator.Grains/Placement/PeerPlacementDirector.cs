@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Coordinator.Grains.Orleans;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
@@ -18,12 +19,13 @@ internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacemen
 /// candidates, even if other silos have fewer peers. Among them, silos next to the peer's database take precedence.
 /// </remarks>
 internal sealed class PeerPlacementDirector(
-    PeerSiloLocator whereabouts, IReadOnlyList<OrleansRaftGroup> groups, SiloEligibilityEvaluator abilities, SiloProbeResults probes)
+    PeerSiloLocator whereabouts, IReadOnlyList<OrleansRaftGroup> groups, SiloEligibilityEvaluator abilities, SiloProbeResults probes,
+    OrleansGroupOptions options, RemotePeerReports reports, SiloPollScheduler polls)
     : IPlacementDirector
 {
     /// <summary>Shorter than the response timeout of the call that causes the placement.</summary>
     private static readonly TimeSpan FirstReportTimeout = TimeSpan.FromSeconds(4);
-    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(5);
 
     public async Task<SiloAddress> OnAddActivation(
         PlacementStrategy strategy, PlacementTarget target, IPlacementContext context)
@@ -32,8 +34,8 @@ internal sealed class PeerPlacementDirector(
             throw new ArgumentException($"Grain {target.GrainIdentity} is not a peer.");
         if (whereabouts.OtherPossibleSilos().Count == 0 && context.GetCompatibleSilos(target) is [var only])
             return only;
-        long startedAt = TimeProvider.System.GetTimestamp();
-        while (AwaitsFirstReport(key) && TimeProvider.System.GetElapsedTime(startedAt) < FirstReportTimeout)
+        long startedAt = Stopwatch.GetTimestamp();
+        while (AwaitsFirstReport(key) && Stopwatch.GetElapsedTime(startedAt) < FirstReportTimeout)
             await Task.Delay(CheckInterval, TimeProvider.System);
         SiloAddress[] able = [.. context.GetCompatibleSilos(target).GroupBy(host => (abilities.AbilityOf(host, key), abilities.IsNextToDatabase(host, key)))
             .MaxBy(hosts => hosts.Key)!];
@@ -41,11 +43,32 @@ internal sealed class PeerPlacementDirector(
         SiloAddress? wanted = IPlacementDirector.GetPlacementHint(target.RequestContextData, able);
         if (wanted is not null && abilities.HasLostSharedDatabase)
             return wanted;
+        if (wanted is null && options.IsApplicationInstance && whereabouts.PeersWith(key).Count == 1)
+            return await ChoosePrimaryAsync(key, () => context.GetCompatibleSilos(target), startedAt);
         IReadOnlyList<SiloWithZone<SiloAddress>> hosts = whereabouts.WithZones(able);
         IReadOnlyDictionary<PeerId, SiloAddress> placed = await whereabouts.ReadAsync(key.Group);
         return wanted is not null && PeerPlacementPolicy.CanHost(wanted, key.Peer, hosts, placed)
             ? wanted
             : PeerPlacementPolicy.Choose(key, hosts, placed, whereabouts.PeersWith(key));
+    }
+
+    private async Task<SiloAddress> ChoosePrimaryAsync(PeerKey key, Func<SiloAddress[]> live, long startedAt)
+    {
+        polls.ResumeFastPolling();
+        polls.PollNow();
+        while (true)
+        {
+            List<PrimaryCandidate<SiloAddress>> candidates = [];
+            foreach (SiloAddress silo in live().Order())
+            {
+                // Read the time first, so that a report that arrives now cannot make an older one look current.
+                bool isCurrent = silo.Equals(whereabouts.Own) || reports.HasReportedSince(silo, startedAt);
+                candidates.Add(new(silo, abilities.AbilityOf(silo, key), isCurrent));
+            }
+            if (PeerPlacementPolicy.ChoosePrimary(candidates, Stopwatch.GetElapsedTime(startedAt)) is { } chosen)
+                return chosen.Silo;
+            await Task.Delay(CheckInterval, TimeProvider.System);
+        }
     }
 
     // A silo that has just joined knows neither the other silos' abilities nor the group's feature level. It would

@@ -15,6 +15,30 @@ internal static class PeerPlacementPolicy
 {
     private const int MinDifference = 2;
 
+    /// <summary>How long a takeover waits for the instance on which all instances would agree.</summary>
+    private static readonly TimeSpan PreferenceTimeout = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>How long a takeover waits for any instance that is not draining. All of them might be paused.</summary>
+    private static readonly TimeSpan DeferralTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>
+    /// Chooses the instance that runs the only peer. An idle instance is polled rarely and might have begun to drain
+    /// since its last report, so the choice requires a current report.
+    /// </summary>
+    /// <param name="candidates">The live instances, in the same order on every instance.</param>
+    /// <param name="waited">The time since the takeover began.</param>
+    /// <returns>The instance, or null if the caller must wait for more reports.</returns>
+    public static PrimaryCandidate<T>? ChoosePrimary<T>(IReadOnlyList<PrimaryCandidate<T>> candidates, TimeSpan waited)
+    {
+        PrimaryCandidate<T> best = candidates.MaxBy(candidate => candidate.Eligibility)
+            ?? throw new InvalidOperationException("No instance is available to host the peer.");
+        if (best.IsCurrent || best.Eligibility != SiloEligibility.Able)
+            return best;
+        PrimaryCandidate<T>? current = candidates.Where(one => one is { IsCurrent: true, Eligibility: >= SiloEligibility.Draining })
+            .MaxBy(one => one.Eligibility);
+        return waited < (current?.Eligibility == SiloEligibility.Able ? PreferenceTimeout : DeferralTimeout) ? null : current ?? best;
+    }
+
     /// <summary>Chooses the silo for a peer.</summary>
     /// <param name="hosts">The live silos that can run peers, in the same order on every silo.</param>
     /// <param name="placed">The peers of the group that are active on one of those silos.</param>
@@ -161,5 +185,9 @@ internal static class PeerPlacementPolicy
 /// <summary>A silo and its zone.</summary>
 /// <param name="Zone">The zone name. All silos without a configured zone share the empty name.</param>
 internal sealed record SiloWithZone<T>(T Silo, string Zone);
+
+/// <summary>An instance that might become the primary instance.</summary>
+/// <param name="IsCurrent">Whether the eligibility was reported after the takeover began.</param>
+internal sealed record PrimaryCandidate<T>(T Silo, SiloEligibility Eligibility, bool IsCurrent);
 
 internal sealed record PeerMove<T>(PeerKey Peer, T To);

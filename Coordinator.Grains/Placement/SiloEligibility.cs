@@ -26,6 +26,9 @@ internal enum SiloEligibility
     /// </summary>
     Tombstone,
 
+    /// <summary>The silo's application is shutting down, so the peer would soon have to move again.</summary>
+    Draining,
+
     Able,
 }
 
@@ -49,6 +52,8 @@ internal static class SiloEligibilityRules
             return SiloEligibility.Unreachable;
         if (reported.Unreached.Contains(database))
             return SiloEligibility.NoDatabase;
-        return reported.Avoid.Contains(PeerStorageLocations.KeyOf(peer.Group, peer.Peer)) ? SiloEligibility.Tombstone : SiloEligibility.Able;
+        if (reported.Avoid.Contains(PeerStorageLocations.KeyOf(peer.Group, peer.Peer)))
+            return SiloEligibility.Tombstone;
+        return reported.Draining ? SiloEligibility.Draining : SiloEligibility.Able;
     }
 }

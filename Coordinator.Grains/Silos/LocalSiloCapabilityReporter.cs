@@ -9,7 +9,7 @@ namespace Coordinator.Grains;
 /// this information before they place a peer on this silo or trust the data that this silo writes.
 /// </summary>
 internal sealed class LocalSiloCapabilityReporter(
-    OrleansGroupOptions options, ClusterIdentity cluster, PeerDatabases databases, PeerActivationBackoff tombstones)
+    OrleansGroupOptions options, ClusterIdentity cluster, PeerDatabases databases, PeerActivationBackoff tombstones, DrainSignal drain)
 {
     /// <summary>The ID of the key with which this silo encrypts secret values, or 0 if there is none.</summary>
     public Func<uint> SecretKey { get; set; } = () => 0;
@@ -22,6 +22,7 @@ internal sealed class LocalSiloCapabilityReporter(
         facts.SupportedLevel = options.Replica.SupportedLevel;
         facts.SecretKey = SecretKey();
         facts.StreamGreeting = StreamGreeting;
+        facts.Draining = drain.IsDraining;
         facts.Unreached.Add(databases.FindUnreached());
         facts.LocalDatabases.Add(databases.FindLocal());
         facts.Avoid.Add(tombstones.GetBlocked().Select(key => PeerStorageLocations.KeyOf(key.Group, key.Peer)));

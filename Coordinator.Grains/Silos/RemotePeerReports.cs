@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Coordinator.Contracts;
 using Coordinator.Peers;
 using Coordinator.Raft;
@@ -47,6 +48,13 @@ internal sealed class RemotePeerReports(OrleansRaftGroupList groups, PeerStorage
     {
         lock (_gate)
             return _views.GetValueOrDefault(other) is { IsReached: true };
+    }
+
+    /// <summary>Returns whether the silo has responded since the given <see cref="Stopwatch"/> timestamp.</summary>
+    public bool HasReportedSince(SiloAddress other, long timestamp)
+    {
+        lock (_gate)
+            return _views.GetValueOrDefault(other)?.ReportedAt >= timestamp;
     }
 
     /// <summary>Applies a silo's response. A <see langword="null"/> response marks the silo as unreachable.</summary>
@@ -167,6 +175,8 @@ internal sealed class RemotePeerReports(OrleansRaftGroupList groups, PeerStorage
         /// <summary>The silo's last status report. A partial report lists only the groups that had changed.</summary>
         public SiloFacts Facts { get; private set; } = new();
 
+        public long ReportedAt { get; private set; }
+
         public Dictionary<int, GroupFact[]> Groups { get; } = [];
 
         /// <summary>
@@ -192,7 +202,7 @@ internal sealed class RemotePeerReports(OrleansRaftGroupList groups, PeerStorage
                 Groups.Remove(emptied);
             foreach (IGrouping<int, GroupFact> group in facts.Groups.GroupBy(fact => fact.Group))
                 Groups[group.Key] = [.. group];
-            Facts = facts;
+            (Facts, ReportedAt) = (facts, Stopwatch.GetTimestamp());
             return [.. facts.Emptied, .. facts.Groups.Select(fact => fact.Group).Distinct()];
         }
     }

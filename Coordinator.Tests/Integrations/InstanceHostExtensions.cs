@@ -1,3 +1,4 @@
+using Coordinator.Replica.Instances;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Microsoft.Extensions.DependencyInjection;
@@ -9,4 +10,6 @@ internal static class InstanceHostExtensions
 {
     /// <summary>Returns the host that serves an application, or null while none is running.</summary>
     public static SiloHost? GetRunningHost(this IHost application) => application.Services.GetRequiredService<InstanceAvailabilityTracker>().Running?.Host;
+
+    public static InstanceState GetState(this IHost application) => application.Services.GetRequiredService<InstanceLifecycleDriver>().Status.State;
 }

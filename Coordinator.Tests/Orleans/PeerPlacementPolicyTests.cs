@@ -26,6 +26,25 @@ public sealed class PeerPlacementPolicyTests
         Assert.Equal("abc", string.Concat(placed.Values));
     }
 
+    // A question mark follows an eligibility that was reported before the takeover began.
+    [Theory]
+    [InlineData("Draining Able Able", 0, 1)]
+    [InlineData("Draining? Able", 0, 1)]
+    [InlineData("Able? Able", 0, null)]
+    [InlineData("Able? Draining Able", 1, 2)]
+    [InlineData("Able? Draining", 1, null)]
+    [InlineData("Able? Draining", 2, 1)]
+    [InlineData("Able? Tombstone", 2, 0)]
+    [InlineData("EarlierProgram Unreachable? Draining", 0, 2)]
+    [InlineData("Draining? Draining", 0, 0)]
+    public void A_draining_instance_becomes_the_primary_only_if_no_other_instance_can(string instances, int waitedSeconds, int? expected)
+    {
+        PrimaryCandidate<int>[] candidates = [.. instances.Split(' ')
+            .Select((one, number) => new PrimaryCandidate<int>(number, Enum.Parse<SiloEligibility>(one.TrimEnd('?')), IsCurrent: one[^1] != '?'))];
+
+        Assert.Equal(expected, PeerPlacementPolicy.ChoosePrimary(candidates, TimeSpan.FromSeconds(waitedSeconds))?.Silo);
+    }
+
     [Fact]
     public void Balancing_leaves_a_peer_next_to_its_database()
     {

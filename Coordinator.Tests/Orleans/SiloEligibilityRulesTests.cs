@@ -29,6 +29,17 @@ public sealed class SiloEligibilityRulesTests
     }
 
     [Fact]
+    public void A_draining_silo_ranks_below_an_able_silo_and_above_one_that_cannot_run_the_peer()
+    {
+        var silo = new SiloFacts { SupportedLevel = FeatureLevels.Known, Draining = true };
+        SiloEligibility draining = SiloEligibilityRules.Of(silo, Peer, "east", FeatureLevels.Known);
+        silo.Avoid.Add("0/2");
+
+        Assert.True(draining < SiloEligibility.Able);
+        Assert.True(draining > SiloEligibilityRules.Of(silo, Peer, "east", FeatureLevels.Known));
+    }
+
+    [Fact]
     public void Restrictions_on_other_peers_or_unused_feature_levels_do_not_disqualify_a_silo()
     {
         var silo = new SiloFacts { SupportedLevel = FeatureLevels.KnownBefore, Unreached = { "west" }, Avoid = { "0/1", "1/2" } };

@@ -2,7 +2,7 @@ using Coordinator.Replica.Instances;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Tests the restart delays, the routes and the status. The simulator tests the claims of a role.</summary>
+/// <summary>Tests the delays, the routes and the status. The simulator tests competing claims of a role.</summary>
 public sealed class InstanceLifecycleTests
 {
     private static readonly InstanceFailure Unavailable = new("unavailable", InstanceFailureKind.DatabaseUnavailable);
@@ -11,6 +11,13 @@ public sealed class InstanceLifecycleTests
     private static readonly InstanceFailure ClusterRejected = new("cluster rejected", InstanceFailureKind.ClusterRejected);
     private static readonly InstanceFailure DeclaredDead = new("declared dead", InstanceFailureKind.DeclaredDead);
     private static readonly InstanceFailure Other = new("other", InstanceFailureKind.Other);
+
+    private static readonly InstanceObservation Vacancy = new(Guid.NewGuid(), Primary: null, IsPrimaryConnected: false, HasPrimaryFailed: false)
+    {
+        IsDraining = true,
+        HasSuccessor = true,
+        ReadInterval = At(1),
+    };
 
     private InstanceLifecycle _machine = new(isResettable: false);
     private TimeSpan _now;
@@ -32,6 +39,53 @@ public sealed class InstanceLifecycleTests
         Assert.Equal(1, RunAttempt(Unavailable));
         Assert.Equal(1, RunAttempt(Unavailable));
         Assert.Equal(0, RunAttempt(failure: null));
+    }
+
+    [Fact]
+    public void A_development_instance_that_has_yielded_leaves_the_other_environment_a_minute_to_join()
+    {
+        _machine = new InstanceLifecycle(isResettable: true);
+        Assert.Equal(60, RunAttempt(new InstanceFailure("yielded", InstanceFailureKind.Yielded)));
+        Assert.Equal(("yielded", false), (Status.LoggedProblem, Status.IsProblemPermanent));
+    }
+
+    [Fact]
+    public void A_draining_instance_defers_for_two_reads_of_each_vacancy()
+    {
+        StartHost();
+        Assert.Equal(InstanceStep.Wait, _machine.Next(At(10), Vacancy));
+        Assert.Equal(InstanceStep.Wait, _machine.Next(At(11), Vacancy));
+        Assert.Equal(InstanceState.Deferring, Status.State);
+        Assert.Equal(InstanceStep.OpenLink, _machine.Next(At(11), Vacancy with { Primary = Guid.NewGuid(), IsPrimaryConnected = true }));
+
+        Assert.Equal(InstanceStep.CloseLink, _machine.Next(At(20), Vacancy));
+        Assert.Equal(InstanceStep.Wait, _machine.Next(At(20), Vacancy));
+        Assert.Equal(InstanceStep.Claim, _machine.Next(At(22), Vacancy));
+    }
+
+    [Theory]
+    [InlineData(false, true, false)]
+    [InlineData(true, false, false)]
+    [InlineData(true, true, true)]
+    public void An_instance_claims_immediately_unless_it_drains_and_can_leave_the_role_to_a_successor(bool isDraining, bool hasSuccessor, bool wasPrimary)
+    {
+        StartHost();
+        InstanceObservation seen = Vacancy with { IsDraining = isDraining, HasSuccessor = hasSuccessor, HasOwnName = wasPrimary };
+        Assert.Equal(InstanceStep.Claim, _machine.Next(_now, seen));
+    }
+
+    [Fact]
+    public void Outdated_instances_stay_listed_while_they_reconnect_after_a_takeover()
+    {
+        _machine.OnOutdatedInstances(At(0), [.. "lkjihgfedcba".Select(name => $"{name}")]);
+        Assert.Equal("a, b, c, d, e, f, g, h, i, j and 2 more", Status.OutdatedInstances);
+
+        _machine.OnOutdatedInstances(At(1), ["b"]);
+        _machine.OnOutdatedInstances(At(5), []);
+        Assert.Equal("b", Status.OutdatedInstances);
+
+        _machine.OnOutdatedInstances(At(6), []);
+        Assert.Null(Status.OutdatedInstances);
     }
 
     [Fact]

@@ -178,6 +178,11 @@ internal static partial class PeerHostLogMessages
     [LoggerMessage(3047, LogLevel.Error, "{Lost} of {Groups} groups have no quorum and cannot grant locks or change settings. Missing peers: {Missing}")]
     public static partial void QuorumLost(ILogger log, int lost, int groups, string missing);
 
+    [LoggerMessage(3053, LogLevel.Warning,
+        "The only peer of group {Group} is still starting after {Duration}, and requests are waiting. "
+        + "A takeover is slow if the process has little CPU time or the cluster stores much data")]
+    public static partial void OnlyPeerStartsSlowly(ILogger log, int group, string duration);
+
     [LoggerMessage(3048, LogLevel.Information, "All groups regained their quorum after {Duration}")]
     public static partial void QuorumRegained(ILogger log, string duration);
 

@@ -546,7 +546,7 @@ public sealed class ReplicaMachine
         _history.Begin(evidence);
         if (Service != ServiceState.Running)
             return;
-        Halt(ServiceState.Comparing, "The peer has not yet verified its storage with the other peers.");
+        Halt(ServiceState.Comparing, "The peer has not yet verified that its storage is current.");
         if (evidence.VerdictOn(_replica.Stored) is { } verdict)
             WentBack(verdict);
     }

@@ -5,6 +5,7 @@ using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
@@ -24,7 +25,12 @@ internal static class InApplicationRegistration
         services.AddSingleton<OutageSignal>();
         // The application's TimeProvider is not used, because tests replace it with a clock that does not advance.
         services.AddSingleton(provider => new InstanceLifecycleDriver(
-            settings.IsResettable, TimeProvider.System, LogOf(provider), provider.GetRequiredService<OutageSignal>().Set));
+            settings.IsResettable, TimeProvider.System, LogOf(provider), provider.GetRequiredService<OutageSignal>().Set)
+        {
+            IsDevelopment = settings.IsDevelopment,
+            Draining = provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? CancellationToken.None,
+            DegradationChanged = provider.GetRequiredService<OutageSignal>().SetDegradation,
+        });
         services.AddSingleton(provider => new InstanceAvailabilityTracker(
             provider.GetRequiredService<InstanceLifecycleDriver>(), new ExceptionSafeLogger(LogOf(provider)))
         {

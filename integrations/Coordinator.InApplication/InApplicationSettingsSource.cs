@@ -38,6 +38,8 @@ internal sealed class InApplicationSettingsSource(
 
     public bool IsResettable => environment.IsDevelopmentOrTest();
 
+    public bool IsDevelopment => environment?.IsDevelopment() == true;
+
     public InApplicationClusterAccessor Service => new("the application's database", Prepare, ReadStoredAsync, OpenAsync, _running.Task, JoinBrieflyAsync)
     {
         IsResettable = IsResettable,
@@ -108,7 +110,7 @@ internal sealed class InApplicationSettingsSource(
         if (IsInApplicationSilo)
             throw new InvalidOperationException("Its Orleans silo is not running. Drop the rollout in the console or with coordctl.");
         InstanceOptions options = read();
-        InstanceLifecycleDriver lifecycle = new(IsResettable, TimeProvider.System, NullLogger.Instance);
+        InstanceLifecycleDriver lifecycle = new(IsResettable, TimeProvider.System, NullLogger.Instance) { IsDevelopment = IsDevelopment };
         InstanceAvailabilityTracker availability = new(lifecycle, NullLogger.Instance);
         using CancellationTokenSource leaving = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         await using InstanceSiloRunner runner = new(

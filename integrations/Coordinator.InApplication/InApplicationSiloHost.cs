@@ -32,6 +32,7 @@ internal sealed class InApplicationSiloHost(
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan DisposeTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan DeferralCheckInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// The time that is allowed for shutdown steps that need no database, such as notifying the other instances.
@@ -177,6 +178,9 @@ internal sealed class InApplicationSiloHost(
 
     private async Task EndAsync()
     {
+        // The client has little time to release its locks, and must not spend that time on this instance's own delay.
+        while (lifecycle.Status.State == InstanceState.Deferring)
+            await Task.Delay(DeferralCheckInterval, lifecycle.Time);
         await services.GetRequiredService<CoordinatorClient>().DisposeAsync().AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _stopping.CancelAsync();
         await Runs;

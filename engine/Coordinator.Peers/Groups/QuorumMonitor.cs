@@ -6,7 +6,7 @@ namespace Coordinator.Peers;
 /// <summary>
 /// Logs an error when Raft groups lose their quorum. The error lists the missing members. Another message is logged
 /// when all groups have a quorum again. Each event is logged once, regardless of the number of groups and peers. Normal
-/// elections are too short to be logged.
+/// elections are too short to be logged. A group whose only peer is starting has no missing member, and gets a warning.
 /// </summary>
 internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 {
@@ -17,6 +17,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 
     private readonly Dictionary<HostedGroup, long> _since = [];
     private readonly HashSet<HostedGroup> _reported = [];
+    private readonly HashSet<HostedGroup> _starting = [];
     private long _begun;
     private long _reportedAt;
 
@@ -36,6 +37,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
             return true;
         }
         _since.Remove(group);
+        _starting.Remove(group);
         if (_reported.Remove(group) && _reported.Count == 0)
             PeerHostLogMessages.QuorumRegained(log, DurationFormat.Of(time.GetElapsedTime(_begun)));
         return false;
@@ -50,6 +52,11 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         // Skip groups that have not been bootstrapped yet, and groups whose leader only this silo cannot reach.
         HostedGroup[] lost = [.. _since.Where(one => !_reported.Contains(one.Key) && time.GetElapsedTime(one.Value) > 2 * one.Key.Host.LeaderTimeout
             && one.Key.View().Members.Count > 0 && !one.Key.Gateway.IsCutFromLeader).Select(one => one.Key)];
+        HostedGroup[] starting = Array.FindAll(lost, group => IsOnlyPeerStarting(group.View()));
+        if (_starting.Count == 0 && starting is [var first, ..])
+            PeerHostLogMessages.OnlyPeerStartsSlowly(log, first.Number, DurationFormat.Of(time.GetElapsedTime(_since[first])));
+        _starting.UnionWith(starting);
+        lost = [.. lost.Except(starting)];
         if (lost.Length == 0 || (_reported.Count > 0 && time.GetElapsedTime(_reportedAt) < ReportInterval))
             return;
         _reportedAt = time.GetTimestamp();
@@ -70,6 +77,9 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     /// </summary>
     private static bool IsQuiescedWithoutQuorum(HostedGroup group) => group.Gateway.Leader()?.Status.IsQuiesced == true
         && group.View().Voters() is var (voters, caughtUp) && caughtUp * 2 <= voters;
+
+    private static bool IsOnlyPeerStarting(GroupStatusView view) =>
+        view.Members is [var only] && view.FactOf(only) is { } fact && (fact.State == "comparing" || PeerStatusMapper.Runs(fact));
 
     private static IEnumerable<string> FindMissing(GroupStatusView view) =>
         from member in view.Members

@@ -7,9 +7,15 @@ namespace Coordinator.Hosting;
 internal sealed class OutageSignal
 {
     private volatile TaskCompletionSource<string> _begun = NewBegun();
+    private volatile string? _degradation;
 
     /// <summary>A task that completes with the reason when an outage begins.</summary>
     public Task<string> Begun => _begun.Task;
+
+    /// <summary>The description of a risk that does not affect requests yet, or null if there is none.</summary>
+    public string? Degradation => _degradation;
+
+    public void SetDegradation(string? risk) => _degradation = risk;
 
     /// <summary>Begins an outage or changes its reason. Null ends the outage. Calls must not overlap.</summary>
     public void Set(string? why)

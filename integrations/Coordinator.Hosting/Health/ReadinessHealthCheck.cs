@@ -5,8 +5,8 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Checks that the cluster has a quorum and can serve this instance. A grace period only degrades the result, because
-/// no other instance could get a lock either.
+/// Checks that the cluster has a quorum and can serve this instance. A grace period or an outdated instance only
+/// degrades the result, because it affects all instances equally.
 /// </summary>
 /// <param name="outage">
 /// The outage signal of an in-process cluster, or <see langword="null"/> for a remote cluster. The availability of a
@@ -27,9 +27,9 @@ internal sealed class ReadinessHealthCheck(CoordinatorClient client, Coordinator
             return new HealthCheckResult(context.Registration.FailureStatus, await begun);
         }
         Exception? problem = await asked;
-        return problem is null
-            ? await CheckGracePeriodAsync(timeout.Token)
-            : new HealthCheckResult(context.Registration.FailureStatus, problem.Message, problem);
+        if (problem is not null)
+            return new HealthCheckResult(context.Registration.FailureStatus, problem.Message, problem);
+        return outage?.Degradation is { } risk ? HealthCheckResult.Degraded(risk) : await CheckGracePeriodAsync(timeout.Token);
     }
 
     private async Task<HealthCheckResult> CheckGracePeriodAsync(CancellationToken timeout)

@@ -10,8 +10,8 @@ using Coordinator.Simulation.Network;
 namespace Coordinator.Simulation.Instances;
 
 /// <summary>
-/// Simulates two to four application instances that share only a database. Single failures must cost no healthy
-/// instance a lock. Overlapping failures follow, after which the instances must only recover.
+/// Simulates two to four application instances that share only a database. Single failures and a deployment must cost
+/// no healthy instance a lock. Overlapping failures follow, after which the instances must only recover.
 /// </summary>
 /// <remarks>The peer is that of an ordinary run, so the invariants of the log and its storage apply too.</remarks>
 internal sealed class InstanceSimulation
@@ -63,6 +63,7 @@ internal sealed class InstanceSimulation
         RequireRecovery(5 * Second);
         for (int i = 0; i < SingleFailures; i++)
             RunSingleFailure(_random.Pick(Enum.GetValues<Failure>()));
+        RunDeployment();
 
         long healedAtUs = 0;
         for (int i = 2 + _random.Below(4); i > 0; i--)
@@ -130,6 +131,33 @@ internal sealed class InstanceSimulation
         RequireRecovery(15 * Second);
         foreach ((SimulatedInstanceApplication application, HeldGrant? grant) in healthy)
             Require(application.Holds(grant), "healthy instances keep their locks", $"{application.Instance} has lost its lock after {failure}");
+    }
+
+    /// <summary>Drains all instances except one successor, which might be paused while the primary stops.</summary>
+    private void RunDeployment()
+    {
+        SimulatedInstance primary = _row.Find(_row.Address)!;
+        SimulatedInstanceApplication successor = _random.Pick(Array.FindAll(_applications, application => application.Instance != primary));
+        bool isPaused = _applications.Length > 2 && _random.Chance(0.3);
+        (HeldGrant? grant, int claims, long startedAtUs) = (successor.OwnLock, _row.Claims, NowUs);
+        _world.Trace.Add($"deployment to {successor.Instance}, which is {(isPaused ? "paused" : "running")}");
+        if (isPaused)
+            successor.Instance.Pause(12 * Second);
+        foreach (SimulatedInstance old in Instances.Where(instance => instance != successor.Instance))
+        {
+            old.Drain(old == primary ? _random.Below(Second) : isPaused ? 10 * Second : _random.Below(5 * Second));
+            ReplaceAfter(old, 15 * Second);
+        }
+
+        Pass(MaxInterruptionUs);
+        bool isServed = _applications.Any(application => application.ServedFromUs > startedAtUs + (2 * Second));
+        Require(isServed, "a draining instance defers for a limited time", "no instance is served during the deployment");
+        _world.Events.RunUntil(startedAtUs + (15 * Second));
+        RequireRecovery(15 * Second);
+        if (isPaused)
+            return;
+        Require(_row.Claims == claims + 1, "a deployment causes one takeover", $"the deployment caused {_row.Claims - claims} takeovers");
+        Require(successor.Holds(grant), "healthy instances keep their locks", $"{successor.Instance} has lost its lock in the deployment");
     }
 
     private void Fail(Failure failure, SimulatedInstance victim, long durationUs)

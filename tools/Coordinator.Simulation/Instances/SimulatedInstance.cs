@@ -52,6 +52,8 @@ internal sealed class SimulatedInstance : ILocalServer
 
     public InstanceState State => _lifecycle.Status.State;
 
+    public bool IsDraining { get; private set; }
+
     public bool IsStarting => Now < _lifecycle.Status.StartEndsAt;
 
     public bool IsResettable => false;
@@ -84,6 +86,13 @@ internal sealed class SimulatedInstance : ILocalServer
         RemovePeer();
         if (closesConnection)
             _row.Disconnect(_address);
+    }
+
+    /// <summary>Begins the application's shutdown, which ends with <see cref="Stop"/> after a duration.</summary>
+    public void Drain(long durationUs)
+    {
+        IsDraining = true;
+        Process.After(durationUs, Stop);
     }
 
     public void Stop() => Process.After(0, () =>
@@ -165,9 +174,13 @@ internal sealed class SimulatedInstance : ILocalServer
             InstanceStep step = _lifecycle.Next(Now, _seen with
             {
                 // The simulated database confirms every claim, so the last claim identifies this instance's row.
-                HasOwnName = _seen.Primary == _lifecycle.Claimed,
+                HasOwnName = _seen.Primary is not null && _seen.Primary == _lifecycle.Claimed,
                 HasLinkEnded = Gateway.Link is { HasEnded: true },
                 PeerFailure = peerFailure,
+                IsDraining = IsDraining,
+                // As after a primary of an earlier version, the instance does not know whether a successor exists.
+                HasSuccessor = true,
+                ReadInterval = FailoverTimeouts.IntervalOf(HeartbeatTimeout),
             });
             if (step != InstanceStep.Wait || State != before)
                 _world.Trace.Add($"{this}: {before} to {State}, {step}");

@@ -9,6 +9,9 @@ internal sealed class SimulatedPrimaryRow
 
     public Guid? Address { get; private set; }
 
+    /// <summary>The number of times that an instance has written its address.</summary>
+    public int Claims { get; private set; }
+
     public long HeartbeatUs { get; set; }
 
     public long DatabaseStartedAtUs { get; set; }
@@ -46,6 +49,7 @@ internal sealed class SimulatedPrimaryRow
         if (Find(own) is null)
             return false;
         Address = address;
+        Claims += address is null ? 0 : 1;
         NotifyAll();
         return true;
     }

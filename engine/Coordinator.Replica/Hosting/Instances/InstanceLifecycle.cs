@@ -42,6 +42,16 @@ internal sealed class InstanceLifecycle(bool isResettable)
     private static readonly TimeSpan MinPeerRun = TimeSpan.FromSeconds(5);
     private const int MaxShortPeerRuns = 3;
 
+    /// <summary>
+    /// The number of read intervals for which a draining instance defers. Another instance can notice the vacancy one
+    /// interval later, and then needs time for its claim.
+    /// </summary>
+    private const int DeferredReads = 2;
+
+    /// <summary>How long an outdated instance stays listed. All instances reconnect after a takeover.</summary>
+    private static readonly TimeSpan OutdatedRetention = TimeSpan.FromSeconds(5);
+    private const int MaxNamed = 10;
+
     private static readonly InstanceFailure DatabaseReturned =
         new("The database is available again, and this instance is waiting for the primary instance.", InstanceFailureKind.Other);
 
@@ -49,11 +59,13 @@ internal sealed class InstanceLifecycle(bool isResettable)
     private TimeSpan _restartDelay = MinRestartDelay;
     private bool _hasSkippedDelay;
     private bool _awaitsDatabase;
+    private TimeSpan _outdatedSeenAt;
 
     // These fields describe the current host.
     private TimeSpan _checkedAt;
     private Guid? _followed;
     private TimeSpan _claimsFrom;
+    private TimeSpan? _vacantSince;
     private TimeSpan _peersStartedAt;
     private int _shortPeerRuns;
 
@@ -83,7 +95,7 @@ internal sealed class InstanceLifecycle(bool isResettable)
     {
         if (HasHost || State == InstanceState.Stopped)
             return;
-        (HasJoined, _checkedAt, _claimsFrom, _shortPeerRuns, Claimed) = (false, now, now, 0, null);
+        (HasJoined, _checkedAt, _claimsFrom, _shortPeerRuns, _vacantSince, Claimed) = (false, now, now, 0, null, null);
         ClearRoute();
         Enter(InstanceState.Searching);
     }
@@ -117,6 +129,8 @@ internal sealed class InstanceLifecycle(bool isResettable)
         {
             InstanceFailureKind.DatabaseUnavailable => UnavailableDelay,
             InstanceFailureKind.ClusterRejected when !isResettable => RejectedDelay,
+            // An earlier restart could take the cluster again before the other environment has joined.
+            InstanceFailureKind.Yielded => RejectedDelay,
             _ when duration > RejectedDelay => MinRestartDelay,
             _ => ExponentialBackoff.GetDelay(_restartDelay, MaxRestartDelay, doublings: 1),
         };
@@ -137,6 +151,21 @@ internal sealed class InstanceLifecycle(bool isResettable)
             StartEndsAt = joins && now < Status.StartEndsAt ? now + FirstResponseTimeout : Status.StartEndsAt,
             HasSettled = true,
         };
+    }
+
+    /// <summary>Records the instances that a ready host knows to be too old for the cluster's feature level.</summary>
+    public void OnOutdatedInstances(TimeSpan now, IReadOnlyList<string> names)
+    {
+        if (names.Count > 0)
+        {
+            string listed = string.Join(", ", names.Order(StringComparer.Ordinal).Take(MaxNamed));
+            Status = Status with { OutdatedInstances = names.Count > MaxNamed ? $"{listed} and {names.Count - MaxNamed} more" : listed };
+            _outdatedSeenAt = now;
+        }
+        else if (Status.OutdatedInstances is not null && now - _outdatedSeenAt >= OutdatedRetention)
+        {
+            Status = Status with { OutdatedInstances = null };
+        }
     }
 
     /// <summary>Records that the host is not ready, and returns whether to look for the cause now.</summary>
@@ -242,6 +271,7 @@ internal sealed class InstanceLifecycle(bool isResettable)
     /// <summary>Records that the connection for messages has broken, which also ends the link.</summary>
     public void OnDisconnected()
     {
+        _vacantSince = null;
         if (HasHost)
             Enter(InstanceState.Reconnecting);
     }
@@ -253,6 +283,7 @@ internal sealed class InstanceLifecycle(bool isResettable)
         bool isOwn = seen.Primary == seen.Own;
         // After a reconnect, the row can have an earlier address of this host, even from a claim that timed out.
         bool isFree = seen.Primary is null || seen.HasPrimaryFailed || seen.HasOwnName;
+        _vacantSince = isFree && !isOwn && !seen.HasOwnName ? _vacantSince ?? now : null;
         if (!isOwn && !isFree && seen.IsPrimaryConnected)
         {
             _followed = seen.Primary;
@@ -260,6 +291,9 @@ internal sealed class InstanceLifecycle(bool isResettable)
         }
         if (!(isOwn || isFree) || now < _claimsFrom)
             return Enter(InstanceState.Searching);
+        // A draining primary would cause a second takeover. The wait is limited, because the successor might be paused.
+        if (seen is { IsDraining: true, HasSuccessor: true } && now - _vacantSince < DeferredReads * seen.ReadInterval)
+            return Enter(InstanceState.Deferring);
         return Enter(InstanceState.TakingOver, isOwn ? InstanceStep.StartPeers : InstanceStep.Claim);
     }
 

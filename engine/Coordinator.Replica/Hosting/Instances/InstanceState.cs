@@ -14,6 +14,9 @@ internal enum InstanceState
     /// <summary>The instance sends its requests to the primary instance.</summary>
     Following,
 
+    /// <summary>There is no primary instance, but this instance is draining and leaves the role to another.</summary>
+    Deferring,
+
     /// <summary>The instance claims the primary role and starts the peers.</summary>
     TakingOver,
 

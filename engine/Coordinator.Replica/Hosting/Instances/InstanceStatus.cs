@@ -23,6 +23,9 @@ internal sealed record InstanceStatus
     /// <summary>The last problem of the current outage that belongs in the log, or null if there is none.</summary>
     public string? LoggedProblem { get; init; }
 
+    /// <summary>The names of the instances that cannot run the cluster's feature level, or null.</summary>
+    public string? OutdatedInstances { get; init; }
+
     /// <summary>The time until which requests wait for a starting host without timing out.</summary>
     public TimeSpan StartEndsAt { get; init; } = TimeSpan.MinValue;
 

@@ -32,4 +32,14 @@ internal enum InstanceStep
 /// <param name="HasLinkEnded">Whether the open link has ended, or the process at its other end has exited.</param>
 /// <param name="PeerFailure">The reason why the local peers cannot continue, or null.</param>
 internal readonly record struct InstanceObservation(
-    Guid Own, Guid? Primary, bool IsPrimaryConnected, bool HasPrimaryFailed, bool HasOwnName = false, bool HasLinkEnded = false, string? PeerFailure = null);
+    Guid Own, Guid? Primary, bool IsPrimaryConnected, bool HasPrimaryFailed, bool HasOwnName = false, bool HasLinkEnded = false, string? PeerFailure = null)
+{
+    /// <summary>Whether the application is shutting down.</summary>
+    public bool IsDraining { get; init; }
+
+    /// <summary>Whether another instance that is not draining might be able to take over.</summary>
+    public bool HasSuccessor { get; init; }
+
+    /// <summary>The interval at which the instances read the primary's row if they receive no notification.</summary>
+    public TimeSpan ReadInterval { get; init; }
+}

@@ -1,6 +1,7 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Replica;
+using Coordinator.Replica.State;
 using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Hosts;
@@ -45,6 +46,9 @@ internal sealed record ServerOptions
 
     public int StateCheckEntries { get; init; } = 10_000;
 
+    /// <summary>The highest feature level that the peers apply. Tests lower it to imitate an earlier version.</summary>
+    public int SupportedLevel { get; init; } = FeatureLevels.Known;
+
     public ReplicaOptions Replica => IsApplicationInstance ? Compact : Standard;
 
     private ReplicaOptions Compact => Standard with
@@ -62,6 +66,7 @@ internal sealed record ServerOptions
         ElectionTicks = (int)Math.Ceiling(ElectionTimeout / HeartbeatInterval),
         HeartbeatTicks = 1,
         CheckEntries = StateCheckEntries,
+        SupportedLevel = SupportedLevel,
         // Let idle groups quiesce, that is, stop sending heartbeats. This is safe because either all peers are in this
         // process, or the silos detect the loss of a leader's silo without heartbeats.
         QuiesceElections = 2,

@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Peers.Startup;
 using Coordinator.Replica.State;
 using Coordinator.Silo.Http;
@@ -63,6 +64,11 @@ internal abstract class SiloHost : IAsyncDisposable
 
     /// <summary>The lowest feature level of the groups, or null if this silo does not know it.</summary>
     public int? FeatureLevel => Groups.Min(group => group.KnownFeatureLevel);
+
+    /// <summary>Returns the names of the other members that do not support the cluster's feature level.</summary>
+    public virtual IReadOnlyList<string> FindOutdatedInstances() => Groups[0].SupportedLevels() is [_, ..] others && FeatureLevel is { } level
+        ? [.. others.Where(other => !UpgradeReadinessCheck.Applies(other.Level, level)).Select(other => other.Silo)]
+        : [];
 
     /// <summary>
     /// Returns the id of a silo that encrypts secret values with a key that is not in <paramref name="known"/>, or null

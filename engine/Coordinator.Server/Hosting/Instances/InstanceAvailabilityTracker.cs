@@ -121,7 +121,12 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
         if (isReady)
         {
             LogFirstReadiness(running);
-            lifecycle.Apply((machine, now) => machine.OnReady(now));
+            IReadOnlyList<string> outdated = running.Host.FindOutdatedInstances();
+            lifecycle.Apply((machine, now) =>
+            {
+                machine.OnOutdatedInstances(now, outdated);
+                machine.OnReady(now);
+            });
         }
         else if (lifecycle.Apply((machine, now) => machine.OnNotReady(now)))
         {

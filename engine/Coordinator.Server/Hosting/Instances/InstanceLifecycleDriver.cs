@@ -18,6 +18,18 @@ internal sealed class InstanceLifecycleDriver(bool isResettable, TimeProvider ti
     /// <summary>Whether to accept a database that was emptied or recreated, as developers and tests often do.</summary>
     public bool IsResettable => isResettable;
 
+    /// <summary>Whether the environment is Development. Such an instance yields to other environments.</summary>
+    public bool IsDevelopment { get; init; }
+
+    /// <summary>
+    /// Canceled when the application begins to shut down. Read the token instead of relying on a callback, because a
+    /// callback of the application can run first and block while the application drains.
+    /// </summary>
+    public CancellationToken Draining { get; init; }
+
+    /// <summary>Receives the text of a degraded health check, or null when the cause ends. It must not block.</summary>
+    public Action<string?>? DegradationChanged { get; init; }
+
     public TimeProvider Time => time;
 
     public InstanceStatus Status => _status;
@@ -52,6 +64,8 @@ internal sealed class InstanceLifecycleDriver(bool isResettable, TimeProvider ti
             // Notify first, so that a health check never lags behind the client's view.
             if (after.Problem != before.Problem)
                 problemChanged?.Invoke(after.Problem);
+            if (after.OutdatedInstances != before.OutdatedInstances)
+                DegradationChanged?.Invoke(after.OutdatedInstances is { } names ? $"{InstanceLogMessages.OutdatedAdvice}: {names}." : null);
             _status = after;
         }
         if (after.State != before.State)
@@ -60,6 +74,10 @@ internal sealed class InstanceLifecycleDriver(bool isResettable, TimeProvider ti
             InstanceLogMessages.TakesNoPart(_log, problem);
         if (after.Problem is null && before.Problem is not null)
             InstanceLogMessages.ServesAgain(_log);
+        if (after.OutdatedInstances is { } outdated && outdated != before.OutdatedInstances)
+            InstanceLogMessages.InstancesAreOutdated(_log, outdated);
+        if (after.OutdatedInstances is null && before.OutdatedInstances is not null)
+            InstanceLogMessages.NoInstanceIsOutdated(_log);
         if (after.HasSettled)
             _settled.TrySetResult();
         return result;

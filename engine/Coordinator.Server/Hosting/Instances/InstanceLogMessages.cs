@@ -3,11 +3,22 @@ using Coordinator.Replica.Instances;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Log messages of an application instance that hosts Coordinator, with stable event ids 4500 to 4549.
+/// Log messages of an application instance that hosts Coordinator, with stable event ids 4500 to 4569.
 /// </summary>
 internal static partial class InstanceLogMessages
 {
     public const string Category = "Coordinator";
+
+    /// <summary>The text that precedes the names of outdated instances in the log and in the health check.</summary>
+    public const string OutdatedAdvice =
+        "Locks and settings become unavailable when the last instance of a newer version stops, because the upgrade is already confirmed. "
+        + "Stop the rollback, and upgrade the instances that are too old to run the cluster";
+
+    [LoggerMessage(4550, LogLevel.Warning, OutdatedAdvice + ": {Instances}")]
+    public static partial void InstancesAreOutdated(ILogger log, string instances);
+
+    [LoggerMessage(4551, LogLevel.Information, "All instances support the cluster's feature level again")]
+    public static partial void NoInstanceIsOutdated(ILogger log);
 
     [LoggerMessage(4500, LogLevel.Information, "This instance joined the cluster at {Address}")]
     public static partial void TakesPart(ILogger log, string address);

@@ -121,6 +121,9 @@ public sealed class InstanceOptions
     /// <summary>Reads an environment variable, by which a hosting platform identifies itself.</summary>
     internal Func<string, string?> ReadEnvironment { get; init; } = Environment.GetEnvironmentVariable;
 
+    /// <inheritdoc cref="Server.Hosts.ServerOptions.SupportedLevel"/>
+    internal int SupportedLevel { get; set; } = Replica.State.FeatureLevels.Known;
+
     /// <summary>The value that was assigned to <see cref="Connections"/>, or null if there is none.</summary>
     internal InstanceConnections? ChosenConnections { get; private set; }
 

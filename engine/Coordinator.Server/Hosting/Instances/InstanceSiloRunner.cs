@@ -132,6 +132,8 @@ internal sealed class InstanceSiloRunner(
         catch
         {
             await direct.DisposeAsync();
+            if (direct.HasYielded)
+                throw new InstanceYieldedException();
             throw;
         }
         await direct.DisposeAsync();
@@ -177,6 +179,7 @@ internal sealed class InstanceSiloRunner(
         // All peers would share one database, so more peers would multiply the writes without tolerating more failures.
         Peers = 1,
         IsApplicationInstance = true,
+        SupportedLevel = options.SupportedLevel,
         AllowFsyncOff = options.AllowFsyncOff,
         // The silo announces the ID of its encryption key. An instance without a key then rejects secret values.
         Interfaces = interfaces,

@@ -122,10 +122,11 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
         Guid clusterId = await bootstrapped;
         if (Expected is { } expected && expected != clusterId && !AcceptsAnyCluster)
             throw new DatabaseRefusedException($"The database {Replaced(clusterId, expected)}. {Advice}");
-        if (Expected is null)
-            InstanceLogMessages.ClusterIsNew(log, clusterId);
+        bool isNew = Expected is null;
         (Expected, _hasJoined) = (clusterId, true);
         ClusterIdFile.Remember(marker, clusterId);
+        if (isNew && await IsFirstToReportAsync(clusterId, ending))
+            InstanceLogMessages.ClusterIsNew(log, clusterId);
         return clusterId;
     }
 
@@ -163,6 +164,20 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
         catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is InvalidOperationException)
         {
             return InstanceDatabase.IsMissing(e) || e is PostgresException { SqlState: PostgresErrorCodes.UndefinedTable };
+        }
+    }
+
+    /// <summary>Selects one of the instances that have started together on an empty database.</summary>
+    private async Task<bool> IsFirstToReportAsync(Guid clusterId, CancellationToken ending)
+    {
+        try
+        {
+            return await database.UseAsync(connection => InstanceKeyTable.TryReportClusterAsync(connection, clusterId), ending).WaitAsync(ending);
+        }
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is InvalidOperationException or OperationCanceledException)
+        {
+            // Operators alert on the event, so a duplicate is better than none. The host reports the failure itself.
+            return true;
         }
     }
 

@@ -72,6 +72,11 @@ internal static class InstanceKeyTable
     /// <summary>Deletes the choice of direct connections if <c>$1</c> is true.</summary>
     public const string RevokeDirectSql = $"DELETE FROM {Table} WHERE hash = 'direct' AND $1";
 
+    /// <summary>Whether another environment has requested that silo <c>$2:$3@$4</c> leaves the cluster.</summary>
+    public const string IsYieldRequestedSql = $"EXISTS (SELECT FROM {Table} WHERE hash = convert_to(concat_ws(' ', 'yield', $2, $3, $4), 'UTF8'))";
+
+    private const string InsertOnceSql = $"INSERT INTO {Table} (hash) VALUES (convert_to($1, 'UTF8')) ON CONFLICT DO NOTHING";
+
     private const string Table = "coordinator_orleans.instance_key";
 
     private const string ServerSql = "pg_postmaster_start_time() + interval '876000 hours'";
@@ -80,6 +85,22 @@ internal static class InstanceKeyTable
         FormattableString.Invariant($"primary {silo.Endpoint.Address} {silo.Endpoint.Port} {silo.Generation}");
 
     public static byte[] DeadlineKey(SiloAddress silo) => SHA256.HashData(Encoding.UTF8.GetBytes($"heartbeat {silo.ToParsableString()}"));
+
+    /// <summary>Writes the row that <see cref="IsYieldRequestedSql"/> reads.</summary>
+    public static async Task RequestYieldAsync(ConnectionSource database, SiloAddress silo, CancellationToken cancellationToken)
+    {
+        await using PooledCommand request = database.CreateCommand(InsertOnceSql);
+        await request.Add(FormattableString.Invariant($"yield {silo.Endpoint.Address} {silo.Endpoint.Port} {silo.Generation}"))
+            .ExecuteNonQueryAsync(cancellationToken);
+    }
+
+    /// <summary>Records that a new cluster is reported, and returns whether the caller is the first to do so.</summary>
+    public static async Task<bool> TryReportClusterAsync(NpgsqlConnection connection, Guid clusterId)
+    {
+        await using NpgsqlBatch report = connection.CreateWrite($"{InsertOnceSql} RETURNING true");
+        report.Add($"created {clusterId}");
+        return await report.ExecuteScalarAsync() is true;
+    }
 
     /// <summary>Registers or renews a certificate's hash or an instance's ID, and deletes the expired rows.</summary>
     public static async Task<int> RegisterAsync(ConnectionSource database, byte[] hash, CancellationToken cancellationToken)

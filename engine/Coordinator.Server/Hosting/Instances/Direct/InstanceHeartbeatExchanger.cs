@@ -17,12 +17,11 @@ namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// Performs all periodic membership work of an application instance with one statement. The statement writes the silo's
-/// heartbeat and reads the other heartbeats, the connection mode and whether <c>coordctl</c> is waiting.
+/// heartbeat and reads the other heartbeats, the connection mode, requests to yield, and whether <c>coordctl</c> waits.
 /// </summary>
-/// <param name="modeChanged">Called when the instances have switched to communication through the database.</param>
 internal sealed class InstanceHeartbeatExchanger(
-    TimeSpan interval, ConnectionSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations, WriterHeartbeat writer, ILocalSiloDetails own,
-    IClusterMembershipService membership, OrleansRaftGroupList groups, PeerDatabases databases, ILogger log)
+    TimeSpan interval, ConnectionSource tables, DirectConnectionModeMonitor monitor, CoordctlConnectRequestSignal invitations, WriterHeartbeat writer,
+    ILocalSiloDetails own, IClusterMembershipService membership, OrleansRaftGroupList groups, PeerDatabases databases, ILogger log)
     : IHeartbeatStore
 {
     /// <summary>Changes with either heartbeat of the <c>member</c> row <c>m</c>, even if a clock is set back.</summary>
@@ -38,7 +37,8 @@ internal sealed class InstanceHeartbeatExchanger(
         SELECT (SELECT version FROM coordinator_orleans.membership WHERE deployment = $1), (SELECT status FROM alive),
             EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {CoordctlConnectionAcceptor.IsWaitingSql}, {InstanceKeyTable.IsOtherServerSql},
             (SELECT string_agg(silo, ' ') FROM coordinator_orleans.activation WHERE cluster = $1 AND grain LIKE '{PeerStorageLocations.GrainTypeName}/%'),
-            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, {InstanceKeyTable.WriterHeartbeatSql})
+            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, {InstanceKeyTable.WriterHeartbeatSql}),
+            {InstanceKeyTable.IsYieldRequestedSql}
         FROM (SELECT) AS one
         LEFT JOIN coordinator_orleans.member m ON m.deployment = $1 AND m.status <> 6 AND (m.address, m.port, m.generation) <> ($2, $3, $4)
         """;
@@ -85,8 +85,8 @@ internal sealed class InstanceHeartbeatExchanger(
 
     /// <summary>Replaces the silo's own heartbeats and periodic reads of the membership table.</summary>
     public static void AddTo(
-        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, ConnectionSource tables, Action modeChanged, CoordctlConnectRequestSignal invitations,
-        ILogger log)
+        ISiloBuilder silo, TimeSpan timeout, TimeSpan connectedAt, ConnectionSource tables, DirectConnectionModeMonitor monitor,
+        CoordctlConnectRequestSignal invitations, ILogger log)
     {
         TimeSpan interval = FailoverTimeouts.IntervalOf(timeout);
         silo.Configure<ClusterMembershipOptions>(options => options.TableRefreshTimeout = FallbackRefreshInterval);
@@ -95,7 +95,7 @@ internal sealed class InstanceHeartbeatExchanger(
         silo.Services.AddSingleton(services =>
         {
             InstanceHeartbeatExchanger heartbeat = ActivatorUtilities.CreateInstance<InstanceHeartbeatExchanger>(
-                services, interval, tables, modeChanged, invitations, log);
+                services, interval, tables, monitor, invitations, log);
             heartbeat.ConnectedAt = connectedAt;
             return heartbeat;
         });
@@ -112,7 +112,9 @@ internal sealed class InstanceHeartbeatExchanger(
         int version = row[0] as int? ?? 0;
         var status = (SiloStatus?)(row[1] as int?);
         if (row.GetBoolean(2))
-            modeChanged();
+            monitor.ReportSwitch();
+        if (row.GetBoolean(13))
+            monitor.ReportYieldRequest();
         if (row.GetBoolean(3))
             invitations.Raise();
         string[] hosts = (row[5] as string ?? "").Split(' ');

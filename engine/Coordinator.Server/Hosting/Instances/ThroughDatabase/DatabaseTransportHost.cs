@@ -5,6 +5,7 @@ using Coordinator.Peers;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Peers.Threads;
+using Coordinator.Replica.Failover;
 using Coordinator.Replica.Instances;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Sessions;
@@ -26,6 +27,7 @@ internal sealed class DatabaseTransportHost : SiloHost
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _stopped;
+    private readonly Task _draining;
     private readonly Task _running;
 
     /// <summary>Starts the host.</summary>
@@ -39,6 +41,7 @@ internal sealed class DatabaseTransportHost : SiloHost
         _router = new InstanceRequestRouter(options, e => _failed.TrySetException(e), loggers);
         _heartbeats = new PrimaryHeartbeatMonitor(heartbeatTimeout, () => _router.Peers is { IsSuspended: true });
         _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
+        _draining = _stopped.WaitAsync(lifecycle.Draining);
         lifecycle.Apply((machine, now) => machine.OnHostStarted(now));
         _running = SingleThreadContext.RunAsync("Coordinator instance", RunAsync);
     }
@@ -57,6 +60,8 @@ internal sealed class DatabaseTransportHost : SiloHost
     public override IReadOnlyList<GroupGateway> Groups => _router.Gateways;
 
     protected override string SiloId => _router.Name;
+
+    public override IReadOnlyList<string> FindOutdatedInstances() => _router.OutdatedInstances;
 
     public override async ValueTask DisposeAsync()
     {
@@ -144,10 +149,18 @@ internal sealed class DatabaseTransportHost : SiloHost
                 return;
             if (_lifecycle.Status.State is not (InstanceState.Following or InstanceState.Primary))
                 readAfterChoice = read;
+            bool isDraining = _lifecycle.Draining.IsCancellationRequested;
+            if (isDraining)
+                _router.BeginDraining();
             InstanceObservation seen = new(
                 table.Address, row.Address, row.Lives, row.HasFailed, HasOwnName: row.Name == _router.Name,
                 HasLinkEnded: followed is not null && (_router.LinkEnded.IsCompleted || row.HasExited()),
-                PeerFailure: _router.Peers?.Ended is { IsCompleted: true } ended ? await ended : null);
+                PeerFailure: _router.Peers?.Ended is { IsCompleted: true } ended ? await ended : null)
+            {
+                IsDraining = isDraining,
+                HasSuccessor = _router.HasSuccessor,
+                ReadInterval = FailoverTimeouts.IntervalOf(_heartbeats.Timeout),
+            };
             switch (_lifecycle.Apply((machine, now) => machine.Next(now, seen)))
             {
                 case InstanceStep.OpenLink:
@@ -174,7 +187,7 @@ internal sealed class DatabaseTransportHost : SiloHost
             }
             await (_lifecycle.Status.State switch
             {
-                InstanceState.Following => WaitAsync(table, read, exited, _router.LinkEnded),
+                InstanceState.Following => WaitAsync(table, read, exited, _router.LinkEnded, isDraining ? _stopped : _draining),
                 InstanceState.Primary => WaitAsync(table, read, _router.Peers!.Ended),
                 // A role that has ended before the next read is not chosen again immediately.
                 _ => WaitAsync(table, readAfterChoice, RetryDelayAsync()),

@@ -47,6 +47,9 @@ internal sealed class InstanceLink
 
     public string Other { get; }
 
+    /// <summary>Identifies the link at both of its ends.</summary>
+    public string Id => _socket.Conversation.ToString();
+
     /// <summary>
     /// Whether the other end closed the link, because it is stopping or no longer serves this instance.
     /// </summary>

@@ -32,11 +32,14 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     private readonly SharedSiloLinkContext _context;
     private readonly RemoteSiloStatusCache[] _others;
     private readonly DatabaseTransportGateway[] _gateways;
-    private readonly ConcurrentDictionary<string, RemoteInstance> _remoteInstances = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, FollowerInstance> _remoteInstances = new(StringComparer.Ordinal);
     private readonly TaskCompletionSource<Guid> _bootstrapped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile PrimaryInstancePeers? _primaryPeers;
     private volatile InstanceLink? _link;
     private volatile string _primary = "";
+    private volatile bool _hasSuccessor = true;
+    private volatile FollowerSummary? _followers;
+    private volatile bool _isDraining;
     private SiloFacts? _reported;
     private long _reportedAt;
 
@@ -49,7 +52,7 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
             {
                 Received = (_, _) => { },
                 FactsReceived = FactsReceived,
-                Answer = async call => call.Reply(await RespondAsync(call.Request, call.Abandoned)),
+                Answer = ServeAsync,
             },
             loggers.CreateLogger("Coordinator.InApplication.InstanceLink"));
         ClusterTransport transport = new()
@@ -85,6 +88,15 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     /// <summary>Completes when the last link to a primary instance has ended.</summary>
     public Task LinkEnded { get; private set; } = Task.CompletedTask;
 
+    /// <summary>
+    /// Whether another instance might be able to take over, according to the last primary instance. The value is true
+    /// if that instance did not describe its followers.
+    /// </summary>
+    public bool HasSuccessor => _hasSuccessor;
+
+    /// <inheritdoc cref="FollowerSummary.Outdated"/>
+    public IReadOnlyList<string> OutdatedInstances => _followers?.Outdated ?? [];
+
     private uint SecretKeyId => SecretKey.IdOfFirst(_options.Interfaces.Secrets.EncryptionKeys);
 
     private uint AnnouncedKeyId => RemoteInstanceFacts.Select(facts => facts.SecretKey).Prepend(SecretKeyId).FirstOrDefault(key => key != 0);
@@ -118,6 +130,15 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
         LinkEnded = RunLinkAsync(link, keyActivated);
     }
 
+    /// <summary>Notifies the current primary instance, and every later one, that this instance is draining.</summary>
+    public void BeginDraining()
+    {
+        if (_isDraining)
+            return;
+        _isDraining = true;
+        _link?.Report(DescribeSelf());
+    }
+
     /// <summary>Ends the link to the primary instance, if there is one. Requests then wait for a new primary.</summary>
     /// <param name="isStopping">Whether to give queued messages a short time to be sent.</param>
     /// <returns>Whether the link was lost, that is, the primary instance did not close it.</returns>
@@ -139,8 +160,8 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     public async Task StopServingAsync()
     {
         await StopPeersAsync();
-        RemoteInstance[] askers = [.. _remoteInstances.Values];
-        foreach (RemoteInstance asker in askers)
+        FollowerInstance[] askers = [.. _remoteInstances.Values];
+        foreach (FollowerInstance asker in askers)
             asker.Link.Close();
         await Task.WhenAll(askers.Select(asker => asker.Running));
     }
@@ -159,7 +180,7 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     {
         string id = socket.Conversation.ToString();
         InstanceLink link = new(socket, id, begins: false, _context);
-        RemoteInstance asker = new(link);
+        FollowerInstance asker = new(link);
         lock (_remoteInstances)
         {
             _remoteInstances[id] = asker;
@@ -170,7 +191,7 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
         {
             await link.RunAsync();
             _remoteInstances.TryRemove(id, out _);
-            RelaySecretKey();
+            RelayFollowerFacts();
         });
     }
 
@@ -182,7 +203,8 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
         await running;
     }
 
-    private SiloFacts DescribeSelf() => new() { Silo = Name, SupportedLevel = _options.Replica.SupportedLevel, SecretKey = SecretKeyId };
+    private SiloFacts DescribeSelf() =>
+        new() { Silo = Name, SupportedLevel = _options.Replica.SupportedLevel, SecretKey = SecretKeyId, Draining = _isDraining };
 
     /// <summary>Routes this instance's requests to the given primary instance.</summary>
     /// <param name="primary">
@@ -202,25 +224,32 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     }
 
     /// <summary>
-    /// Announces the key of another instance if the primary has none. The other instances have no links to each other,
-    /// and one without a key would store secret values as plaintext.
+    /// Announces a change of the followers, which have no links to each other. The announcement includes a follower's
+    /// key if the primary has none, because an instance without a key would store secret values as plaintext.
     /// </summary>
-    private void RelaySecretKey()
+    private void RelayFollowerFacts()
     {
         lock (_remoteInstances)
         {
-            if (SecretKeyId != 0 || _primaryPeers is null || _reported is not { } reported || reported.SecretKey == AnnouncedKeyId)
-                return;
-            Broadcast(reported);
+            if (_primaryPeers is not null && _reported is { } reported
+                && (reported.SecretKey != AnnouncedKeyId || !reported.Followers.Equals(SummarizeFollowers(reported))))
+            {
+                Broadcast(reported);
+            }
         }
     }
+
+    private static int LevelOf(SiloFacts? facts) => facts?.Groups.Max(fact => (int?)fact.FeatureLevel) ?? 0;
+
+    private FollowerSummary SummarizeFollowers(SiloFacts own) => FollowerInstance.Summarize(_remoteInstances.Values, LevelOf(own));
 
     private void Broadcast(SiloFacts facts)
     {
         SiloFacts announced = facts.Clone();
         announced.SecretKey = AnnouncedKeyId;
+        announced.Followers = _followers = SummarizeFollowers(facts);
         (_reported, _reportedAt) = (announced, Stopwatch.GetTimestamp());
-        foreach (RemoteInstance asker in _remoteInstances.Values)
+        foreach (FollowerInstance asker in _remoteInstances.Values)
             asker.Link.Report(announced);
     }
 
@@ -245,7 +274,7 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     private static SiloFacts WithoutLogPositions(SiloFacts facts)
     {
         SiloFacts essence = facts.Clone();
-        essence.SecretKey = 0;
+        (essence.SecretKey, essence.Followers) = (0, null);
         foreach (GroupFact fact in essence.Groups)
             fact.AppliedIndex = fact.LastIndex = fact.CommitIndex = fact.SnapshotIndex = fact.StoredCommitIndex = 0;
         return essence;
@@ -253,14 +282,16 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
 
     private void FactsReceived(string instance, SiloFacts facts)
     {
-        if (_remoteInstances.TryGetValue(instance, out RemoteInstance? asker))
+        if (_remoteInstances.TryGetValue(instance, out FollowerInstance? asker))
         {
             asker.Facts = facts;
-            RelaySecretKey();
+            RelayFollowerFacts();
             return;
         }
         if (instance != _primary)
             return;
+        if (_link is { } link)
+            (_followers, _hasSuccessor) = (facts.Followers, facts.Followers?.Successors.Any(successor => successor != link.Id) ?? true);
         ILookup<int, GroupFact> reported = facts.Groups.ToLookup(fact => fact.Group);
         for (int group = 0; group < _others.Length; group++)
         {
@@ -270,6 +301,19 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
         }
         if (facts.ClusterId.Length == 16 && new Guid(facts.ClusterId.Span) is var id && !_bootstrapped.TrySetResult(id) && _bootstrapped.Task.Result != id)
             _fail(new StartupException(ExitCode.GroupNotStarted, $"The instances now belong to a different cluster, {id}."));
+    }
+
+    private async Task ServeAsync(ForwardedCall call)
+    {
+        if (call.Request.KeepAlive is { } session && _remoteInstances.GetValueOrDefault(call.Silo) is { Facts.Silo: "", ClientName: null } unnamed
+            && unnamed.IsOutdated(LevelOf(_reported)))
+        {
+            Query query = new() { GetSession = new() { SessionId = session.SessionId }, Identity = session.Identity, Serializable = true };
+            ForwardedAnswer found = await RespondAsync(new ForwardedRequest { Group = call.Request.Group, Query = query }, call.Abandoned);
+            unnamed.ClientName = found.Query?.Sessions.FirstOrDefault()?.Metadata;
+            RelayFollowerFacts();
+        }
+        call.Reply(await RespondAsync(call.Request, call.Abandoned));
     }
 
     private Task<ForwardedAnswer> RespondAsync(ForwardedRequest request, CancellationToken abandoned) => _primaryPeers is { } kept
@@ -287,14 +331,4 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
         SecretKey = SecretKeyId,
         OtherLevels = () => [.. RemoteInstanceFacts.Select(facts => new SiloFeatureLevel(facts.Silo, facts.SupportedLevel))],
     };
-
-    private sealed class RemoteInstance(InstanceLink link)
-    {
-        public InstanceLink Link { get; } = link;
-
-        public Task Running { get; set; } = Task.CompletedTask;
-
-        /// <summary>The other instance's report about itself, or null if it has sent none yet.</summary>
-        public SiloFacts? Facts { get; set; }
-    }
 }

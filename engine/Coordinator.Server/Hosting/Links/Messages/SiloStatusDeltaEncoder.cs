@@ -45,6 +45,7 @@ internal sealed class SiloStatusDeltaEncoder
         {
             (piece.Stopping, piece.ClusterId, piece.Server, piece.Machine) = (facts.Stopping, facts.ClusterId, facts.Server, facts.Machine);
             (piece.SupportedLevel, piece.SecretKey, piece.Report) = (facts.SupportedLevel, facts.SecretKey, facts.Report);
+            (piece.Silo, piece.Draining, piece.Followers) = (facts.Silo, facts.Draining, facts.Followers);
             piece.AllRun = facts.AllRun && (piece == pieces[^1] || before is { AllRun: true });
         }
         return pieces;
