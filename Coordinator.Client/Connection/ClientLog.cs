@@ -50,6 +50,9 @@ internal static partial class ClientLog
             case ClientDiagnosticEvent.SessionDoubted(var sessionId, var reason):
                 SessionDoubted(log, group, sessionId, reason);
                 break;
+            case ClientDiagnosticEvent.SessionAwaitsTakeover(var sessionId):
+                SessionAwaitsTakeover(log, sessionId);
+                break;
             case ClientDiagnosticEvent.HoldingLost(var name, var token, var reason):
                 HoldingLost(log, name, token, reason);
                 break;
@@ -103,6 +106,9 @@ internal static partial class ClientLog
 
     [LoggerMessage(4014, LogLevel.Warning, "Checking whether session {SessionId} in group {Group} has expired. {Reason}")]
     private static partial void SessionDoubted(ILogger log, int group, long sessionId, string reason);
+
+    [LoggerMessage(4015, LogLevel.Information, "Session {SessionId} keeps its locks while the next primary instance loads the state")]
+    private static partial void SessionAwaitsTakeover(ILogger log, long sessionId);
 
     [LoggerMessage(4020, LogLevel.Warning, "\"{Name}\" with token {Token} was lost. {Reason}")]
     private static partial void HoldingLost(ILogger log, string name, long token, string reason);

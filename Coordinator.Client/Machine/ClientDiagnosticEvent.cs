@@ -39,6 +39,9 @@ internal abstract record ClientDiagnosticEvent
     /// <summary>The client is checking with the cluster whether the session is still alive.</summary>
     public sealed record SessionDoubted(long SessionId, string Reason) : ClientDiagnosticEvent;
 
+    /// <summary>The database has proven that a takeover is in progress, which keeps the session valid.</summary>
+    public sealed record SessionAwaitsTakeover(long SessionId) : ClientDiagnosticEvent;
+
     /// <summary>
     /// The session's subscription to notifications failed. The client is not notified of forced releases or release
     /// requests until it subscribes again.

@@ -35,6 +35,15 @@ internal abstract record ClientEffect
 
     public sealed record SessionExtended(Session Session, GuaranteedValidityPeriod Lifetime) : ClientEffect;
 
+    /// <summary>Reports that a session's deadline has moved because a takeover has stopped log time.</summary>
+    public sealed record SessionCredited(Session Session, GuaranteedValidityPeriod Lifetime) : ClientEffect;
+
+    /// <summary>
+    /// Calls the <see cref="ITakeoverProver"/>. The loop must report the result by calling
+    /// <see cref="ClientStateMachine.OnTakeoverProof"/>.
+    /// </summary>
+    public sealed record RequestTakeoverProof : ClientEffect;
+
     /// <summary>
     /// Reports that a session was lost. This effect comes before all other effects of the loss, so that the
     /// application's lock holders are notified first.

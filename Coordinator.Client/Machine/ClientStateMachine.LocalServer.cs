@@ -1,9 +1,22 @@
 namespace Coordinator.Client.Machine;
 
-/// <summary>Lets requests outlast the start of a server in the same process, and a reset of its database.</summary>
+/// <summary>
+/// Lets requests outlast the start of a server in the same process and a reset of its database, and lets sessions
+/// outlast a takeover.
+/// </summary>
 internal sealed partial class ClientStateMachine
 {
     private static readonly TimeSpan StartCheckInterval = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>Handles the result of <see cref="ClientEffect.RequestTakeoverProof"/>.</summary>
+    /// <param name="proof">The proof, or null if the database did not confirm it.</param>
+    public void OnTakeoverProof(TakeoverProof? proof, DualClockTimestamp now)
+    {
+        Advance(now);
+        if (_takeovers.OnProof(proof) && _link.IsReady && !_stopped)
+            _keepAliveSender.SendAll();
+        Work();
+    }
 
     /// <summary>Postpones the timeout of a call while the server is starting.</summary>
     private void AwaitLocalStart(ClientOperation operation)

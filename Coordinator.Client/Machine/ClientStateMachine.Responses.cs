@@ -23,6 +23,7 @@ internal sealed partial class ClientStateMachine
 
     private void OnFrame(ServerFrame frame)
     {
+        _takeovers.OnResponse(frame);
         switch (frame.BodyCase)
         {
             case ServerFrame.BodyOneofCase.Welcome:

@@ -28,6 +28,7 @@ internal sealed partial class ClientStateMachine
     private readonly PendingOperations _open;
     private readonly GroupCountWaiters _groupCountWaiters;
     private readonly KeepAliveSender _keepAliveSender;
+    private readonly TakeoverTracker _takeovers;
     private readonly StreamItemDispatcher _streams;
     private readonly GrantManager _holdings;
     private readonly LeaseManager _leases;
@@ -46,6 +47,7 @@ internal sealed partial class ClientStateMachine
         _open = new PendingOperations(options, _clock, _effects, _backoff, _link, _quorum, _cluster);
         _groupCountWaiters = new GroupCountWaiters(_cluster, _callers, _open);
         _keepAliveSender = new KeepAliveSender(options, _clock, _effects, _link, _quorum, _sessions, _open);
+        _takeovers = new TakeoverTracker(options, _clock, _effects, _sessions);
         _streams = new StreamItemDispatcher(options, _effects, _callers, _open);
         _holdings = new GrantManager(options, _clock, _effects, _link, _sessions, _callers, _open, _streams);
         _leases = new LeaseManager(options, _clock, _effects, _callers, _open);
@@ -79,6 +81,7 @@ internal sealed partial class ClientStateMachine
     {
         TimeSpan next = Earlier(_open.NextDue, Earlier(NextLinkDue(), NextSessionDue()));
         next = Earlier(next, Earlier(_holdings.NextDue, _leases.NextDue));
+        next = Earlier(next, _stopped ? TimeSpan.MaxValue : _takeovers.NextDue);
         return _clock.RequestTick(Earlier(next, _stopped ? TimeSpan.MaxValue : _stopBy));
     }
 
@@ -115,6 +118,7 @@ internal sealed partial class ClientStateMachine
         if (_link.IsIdle && IsLinkNeeded)
             _link.Connect();
         ContinueMove();
+        _takeovers.RequestDue();
         if (!_link.IsReady)
             return;
         _keepAliveSender.SendDue();

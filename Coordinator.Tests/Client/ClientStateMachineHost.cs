@@ -110,6 +110,8 @@ internal sealed class ClientStateMachineHost
 
     public bool IsStopped { get; private set; }
 
+    public bool IsProofRequested { get; private set; }
+
     public void Pass(TimeSpan time) => Pass(time, time);
 
     /// <summary>
@@ -195,14 +197,21 @@ internal sealed class ClientStateMachineHost
 
     public void Respond(ClientFrame frame, ErrorCode error) => Respond(frame, new CommandResult { Error = error });
 
-    public void RespondToKeepAlive(ClientFrame frame, ErrorCode error = ErrorCode.Ok)
+    public void RespondToKeepAlive(ClientFrame frame, ErrorCode error = ErrorCode.Ok, long term = 0)
     {
         Assert.NotNull(frame.KeepAlive);
         Receive(new ServerFrame
         {
             CorrelationId = frame.CorrelationId,
-            KeepAlive = new KeepAliveAnswer { SessionId = frame.KeepAlive.SessionId, Error = error },
+            KeepAlive = new KeepAliveAnswer { SessionId = frame.KeepAlive.SessionId, Error = error, Term = term },
         });
+    }
+
+    public void CompleteProof(TakeoverProof? proof)
+    {
+        IsProofRequested = false;
+        Machine.OnTakeoverProof(proof, Now);
+        Drain();
     }
 
     public ClientFrame Take()
@@ -330,6 +339,9 @@ internal sealed class ClientStateMachineHost
                 break;
             case ClientEffect.Logged logged:
                 Logged.Add(logged.Event);
+                break;
+            case ClientEffect.RequestTakeoverProof:
+                IsProofRequested = true;
                 break;
             case ClientEffect.Stopped:
                 IsStopped = true;

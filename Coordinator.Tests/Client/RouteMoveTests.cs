@@ -9,7 +9,7 @@ public sealed class RouteMoveTests
     private const string Own = "http://this-instance";
     private const string Primary = "http://primary-instance/1";
 
-    private readonly RoutingServer _server = new();
+    private readonly StubLocalServer _server = new();
     private readonly ClientStateMachineHost _host;
 
     public RouteMoveTests()
@@ -139,22 +139,5 @@ public sealed class RouteMoveTests
         Assert.NotNull(_host.Take().Hello);
         _host.Receive(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = "b" } });
         _host.RespondToKeepAlive(_host.Take());
-    }
-
-    private sealed class RoutingServer : ILocalServer
-    {
-        public bool IsStarting { get; set; }
-
-        public bool IsResettable => false;
-
-        public string? Problem => null;
-
-        public bool IsProblemPermanent => false;
-
-        public bool IsForwardingStalled { get; set; }
-
-        public string? Route { get; set; }
-
-        public string? GracePeriod => null;
     }
 }

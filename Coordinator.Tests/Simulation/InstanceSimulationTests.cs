@@ -1,5 +1,6 @@
 using Coordinator.Simulation.Instances;
 using Coordinator.Simulation.Running;
+using Coordinator.Simulation.Takeovers;
 
 namespace Coordinator.Tests.Simulation;
 
@@ -7,14 +8,19 @@ namespace Coordinator.Tests.Simulation;
 public sealed class InstanceSimulationTests
 {
     [Fact]
-    public void Healthy_instances_keep_their_locks_and_all_instances_recover() => AssertPass(count: 24, twice: false);
+    public void Healthy_instances_keep_their_locks_and_all_instances_recover() => AssertPass(InstanceSimulation.FirstSeed, count: 24, twice: false);
 
     [Fact]
-    public void A_seed_produces_the_same_trace_twice() => AssertPass(count: 1, twice: true);
+    public void Long_takeovers_extend_only_sessions_that_cannot_expire() => AssertPass(TakeoverSimulation.FirstSeed, count: 12, twice: false);
 
-    private static void AssertPass(int count, bool twice)
+    [Theory]
+    [InlineData(InstanceSimulation.FirstSeed)]
+    [InlineData(TakeoverSimulation.FirstSeed)]
+    public void A_seed_produces_the_same_trace_twice(ulong seed) => AssertPass(seed, count: 1, twice: true);
+
+    private static void AssertPass(ulong firstSeed, int count, bool twice)
     {
         using StringWriter output = new();
-        Assert.True(SeedRunner.RunMany(InstanceSimulation.FirstSeed, count, twice, output) == 0, output.ToString());
+        Assert.True(SeedRunner.RunMany(firstSeed, count, twice, output) == 0, output.ToString());
     }
 }

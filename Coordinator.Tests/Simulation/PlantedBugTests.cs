@@ -27,6 +27,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     [InlineData("a session deadline is measured from the response")]
     [InlineData("failover waits for a lost standby")]
     [InlineData("a takeover waits 15 s")]
+    [InlineData("the unchanged row of a paused primary counts as a takeover")]
     [InlineData("a register copy breaks its promise")]
     [InlineData("a partition is released before its work has ended")]
     [InlineData("a rollout is published in two transactions")]

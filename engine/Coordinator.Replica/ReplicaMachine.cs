@@ -173,13 +173,20 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
+    /// Updates the time after the turn's inputs, which can have arrived since the turn began. Otherwise, the leader's
+    /// clock could start before its term was stored, or stamp a keep-alive with a time before the client sent it
+    /// (safety rules 13 and 33).
+    /// </summary>
+    internal void InputsEnded(long nowUs) => _replica.NowUs = Math.Max(_replica.NowUs, nowUs);
+
+    /// <summary>
     /// Ends the current replica turn. Proposes the requests that were submitted during the turn, ticks Raft and returns
     /// the work that the host must perform.
     /// </summary>
     public ReplicaEffects EndTurn()
     {
         if (!IsQuiesced)
-            _time.Advance();
+            _time.Advance(_epochs.ConfirmedUs);
         DrainRaft();
         if (Service == ServiceState.Comparing && _history.Compare() is { } waitsFor)
             _service.Detail = waitsFor;
@@ -401,6 +408,7 @@ public sealed class ReplicaMachine
             return;
         if (outcome != WriteOutcome.Committed)
         {
+            OnStorageUnavailable(keepsLog: false);
             _service.Suspend($"A database write was not confirmed ({outcome}).");
             return;
         }
@@ -451,8 +459,10 @@ public sealed class ReplicaMachine
     /// </summary>
     public void EpochUnavailable(long asked)
     {
-        if (asked == _replica.Stored.Epoch)
-            _epochs.ReadFailed();
+        if (asked != _replica.Stored.Epoch)
+            return;
+        _epochs.ReadFailed();
+        OnStorageUnavailable(keepsLog: true);
     }
 
     /// <summary>
@@ -539,6 +549,12 @@ public sealed class ReplicaMachine
         _service.Break(why);
         _quiescence.CallOthers();
         return _replica.Effects;
+    }
+
+    private void OnStorageUnavailable(bool keepsLog)
+    {
+        if (IsSinglePeer)
+            _time.DiscardUnconfirmedTime(_epochs.ConfirmedUs, keepsLog);
     }
 
     private void CompareStorage(StorageEvidence evidence)

@@ -138,6 +138,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
             .PostConfigure<InApplicationSiloHost, InstanceAvailabilityTracker>((options, silo, availability) =>
             {
                 InApplicationClusterAccessor.Connect(options, silo.OpenSocketAsync);
+                availability.TakeoverProver = silo.TakeoverProver;
                 options.LocalServer = availability;
                 options.OpenRoute = availability.OpenRoute;
             });

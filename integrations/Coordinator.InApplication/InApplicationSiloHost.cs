@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
+using Coordinator.Client.Machine;
 using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Coordinator.Replica.Instances;
@@ -50,6 +51,8 @@ internal sealed class InApplicationSiloHost(
     private InstanceDatabase? _database;
 
     private Task Runs => Volatile.Read(ref _runs) ?? Task.CompletedTask;
+
+    public ITakeoverProver TakeoverProver => field ??= new DatabaseTakeoverProver(() => Database, new ExceptionSafeLogger(_log));
 
     private InstanceDatabase Database => _database ??= InstanceDatabase.Of(options.Value, _log);
 

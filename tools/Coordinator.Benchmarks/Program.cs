@@ -33,6 +33,8 @@ return args switch
     ["locks", .. string[] rest] => await LockComparisonBenchmark.RunAsync(rest),
     [LockBenchmarkApp.Command, .. string[] rest] => await LockBenchmarkApp.RunAsync(rest),
     ["takeover", .. string[] rest] => await TakeoverBenchmark.RunAsync(rest),
+    ["containers", .. string[] rest] => await ContainerBenchmark.RunAsync(rest),
+    [ContainerBenchmarkApp.Command, .. string[] rest] => ContainerBenchmarkApp.Run(rest),
     [TakeoverBenchmarkApp.Command, .. string[] rest] => TakeoverBenchmarkApp.Run(rest),
     ["starved-silo"] => await StarvedSiloBenchmark.RunAsync(),
     [StarvedSiloBenchmark.SiloCommand, .. string[] rest] => StarvedSiloBenchmark.RunSilo(rest),
@@ -91,6 +93,9 @@ static int Usage()
           takeover [ROW]... [--rounds N]           effect of a killed, paused or starved application instance on another instance's
                                                    locks; N rounds (default 3); rows, or prefixes of them: kill-standby, kill-primary,
                                                    starve, half-core, ttl2-kill, ttl2-pause, ttl3-kill and ttl3-pause
+          containers [ROW]... [--rounds N]         takeovers of an aged cluster among instances with a CPU limit; N rounds (default 5); rows
+                                                   are empty, orders, computing, settings and blue-green, each with -direct or -through;
+                                                   --baseline FOLDER adds another build of this program
           starved-silo                             how long one of an application's three silos can block its thread pool and keep its lock
           snapshots [--rounds N]                   WAL of 100000 in-application locks with and without 20 MB of settings, and N takeovers
                                                    (default 3) with the longest log; --baseline FOLDER adds another build of this program

@@ -293,6 +293,9 @@ internal sealed class ClientLoop
             case ClientLoopInputKind.Forgotten:
                 _machine.Forget(input.Monitor!.Subject, now);
                 break;
+            case ClientLoopInputKind.TakeoverProof:
+                _machine.OnTakeoverProof(input.Proof, now);
+                break;
             case ClientLoopInputKind.Revocation:
                 _machine.OnForeignRevocation(input.Revocation!, now);
                 break;
@@ -357,6 +360,12 @@ internal sealed class ClientLoop
                     ((LostTokenMonitor)extended.Session.Monitor!).Extend(extended.Lifetime);
                     Log(_ => ClientMetrics.KeptAlive(extended.Lifetime.Start, _clock));
                     break;
+                case ClientEffect.SessionCredited credited:
+                    ((LostTokenMonitor)credited.Session.Monitor!).Extend(credited.Lifetime);
+                    break;
+                case ClientEffect.RequestTakeoverProof:
+                    _options.LocalServer!.TakeoverProver!.Prove(_clientMachineOptions.Group, OnTakeoverProof);
+                    break;
                 case ClientEffect.SessionOpened opened:
                     OpenMonitor(opened.Session, opened.Lifetime);
                     CreateLivenessFile(opened.Session);
@@ -409,6 +418,8 @@ internal sealed class ClientLoop
         }
         AwaitLostTokens();
     }
+
+    private void OnTakeoverProof(TakeoverProof? proof) => Post(new ClientLoopInput(ClientLoopInputKind.TakeoverProof, Proof: proof));
 
     private ConnectionSocketPump Open(int number, string endpoint)
     {

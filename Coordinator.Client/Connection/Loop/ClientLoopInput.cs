@@ -28,6 +28,9 @@ internal enum ClientLoopInputKind
     /// A handle was garbage-collected without being released. See <see cref="LeakedHandleFinalizer"/>.
     /// </summary>
     Forgotten,
+
+    /// <summary>The <see cref="ITakeoverProver"/> has completed a proof or failed.</summary>
+    TakeoverProof,
     Shutdown,
 
     /// <summary>The process is exiting. See <see cref="ProcessExitReleaseWaiter"/>.</summary>
@@ -54,4 +57,5 @@ internal enum ClientLoopInputKind
 /// <summary>An event for the client loop. The kind determines which fields are used.</summary>
 internal readonly record struct ClientLoopInput(
     ClientLoopInputKind Kind, PendingCall? Call = null, ConnectionSocketPump? Link = null, string Reason = "", LostTokenMonitor? Monitor = null,
-    int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok, ClientEffect.RevocationChanged? Revocation = null, bool IsPermanent = false);
+    int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok, ClientEffect.RevocationChanged? Revocation = null, bool IsPermanent = false,
+    TakeoverProof? Proof = null);

@@ -32,4 +32,7 @@ internal interface ILocalServer
 
     /// <summary>The description of the current grace period, or null if there is none.</summary>
     string? GracePeriod { get; }
+
+    /// <summary>The source of takeover proofs, or null if the group's peers can be in several databases.</summary>
+    ITakeoverProver? TakeoverProver { get; }
 }

@@ -26,6 +26,9 @@ internal sealed class GuaranteedValidityPeriod(DualClockTimestamp start, TimeSpa
 
     public TimeSpan Validity => validity;
 
+    /// <summary>The time since <see cref="Start"/> in which log time is known to have stopped (safety rule 33).</summary>
+    public TimeSpan Credit { get; private init; }
+
     /// <summary>
     /// The time at which a forward jump of the wall clock was first observed, or <see cref="TimeSpan.MinValue"/> if
     /// there was none.
@@ -33,7 +36,7 @@ internal sealed class GuaranteedValidityPeriod(DualClockTimestamp start, TimeSpa
     public TimeSpan JumpSeenAt => new(Interlocked.Read(ref _jumpSeenAt));
 
     /// <summary>Returns how much longer the session, lease or lock is guaranteed to be valid.</summary>
-    public TimeSpan Remaining(DualClockTimestamp now) => validity - now.Since(start);
+    public TimeSpan Remaining(DualClockTimestamp now) => validity + Credit - now.Since(start);
 
     /// <summary>
     /// Returns the time until the session, lease or lock must be considered lost if no further response arrives.
@@ -43,7 +46,7 @@ internal sealed class GuaranteedValidityPeriod(DualClockTimestamp start, TimeSpa
         TimeSpan remaining = Remaining(now);
         if (!SeesJump(now))
             return remaining;
-        TimeSpan byMonotonic = validity - (now.Monotonic - start.Monotonic);
+        TimeSpan byMonotonic = validity + Credit - (now.Monotonic - start.Monotonic);
         TimeSpan untilResponse = JumpSeenAt + maxResponse - now.Monotonic;
         TimeSpan longer = remaining > untilResponse ? remaining : untilResponse;
         return byMonotonic < longer ? byMonotonic : longer;
@@ -59,18 +62,27 @@ internal sealed class GuaranteedValidityPeriod(DualClockTimestamp start, TimeSpa
 
     /// <summary>
     /// Returns a new lifetime that starts at <paramref name="sent"/>, the time at which a confirmed renewal was sent.
-    /// If the renewal was sent before a wall clock jump, the new lifetime still records that jump.
+    /// If the renewal was sent before a wall clock jump, the new lifetime still records that jump. A renewal
+    /// that was sent during a takeover keeps the credit that reaches beyond <paramref name="sent"/>.
     /// </summary>
     public GuaranteedValidityPeriod RenewedAt(DualClockTimestamp sent, TimeSpan newValidity) => new(sent, newValidity, maxResponse)
     {
         _jumpSeenAt = sent.Monotonic < JumpSeenAt ? JumpSeenAt.Ticks : TimeSpan.MinValue.Ticks,
+        Credit = ClientStateMachineClock.Later(Credit - sent.Since(start), TimeSpan.Zero),
+    };
+
+    /// <summary>Returns a lifetime that ends later by the given time.</summary>
+    public GuaranteedValidityPeriod WithCredit(TimeSpan credit) => new(start, validity, maxResponse)
+    {
+        _jumpSeenAt = JumpSeenAt.Ticks,
+        Credit = Credit + credit,
     };
 
     /// <summary>
     /// Returns a message that describes a forward jump of the wall clock. Returns <see langword="null"/> if there was
     /// no jump or the deadline has also passed on the monotonic clock.
     /// </summary>
-    public string? DescribeJump(DualClockTimestamp now) => now.Monotonic - start.Monotonic >= validity || !SeesJump(now)
+    public string? DescribeJump(DualClockTimestamp now) => now.Monotonic - start.Monotonic >= validity + Credit || !SeesJump(now)
         ? null
         : $"The wall clock jumped forward by {DurationFormat.Of(Ahead(now))}, because it was set or the machine was paused.";
 

@@ -20,8 +20,8 @@ internal sealed class KeepAliveSender(
     /// the lifetime, until the cluster confirms one of them.
     /// </summary>
     /// <remarks>
-    /// An application instance always uses the shorter interval. Its session must outlast a takeover by another
-    /// instance, which first loads the state and can be short of CPU time.
+    /// An application instance always uses the shorter interval. Its session must outlast the detection of a failed
+    /// primary instance, after which the <see cref="TakeoverTracker"/> keeps the session valid.
     /// </remarks>
     public TimeSpan DueIn(Session session, DualClockTimestamp now)
     {

@@ -1,16 +1,19 @@
 using System.Collections.Concurrent;
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Upgrade;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Npgsql;
 
 namespace Coordinator.Tests.Guarantees.Deployments;
 
 /// <summary>
-/// An application that hosts Coordinator. One instance is a process that can fail, and each client belongs to another
-/// instance in the test process. Invariant: the process runs alone between tests, and therefore leads when one starts.
+/// An application that hosts Coordinator, and starts from the <see cref="OrdersState"/>. One instance is a process that
+/// can fail, and each client belongs to another instance in the test process. Invariant: the process runs alone between
+/// tests, and therefore leads when one starts.
 /// </summary>
 /// <param name="release">The release that the process runs, or null for this build.</param>
 internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionBuild? release = null) : Deployment
@@ -36,6 +39,15 @@ internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionB
         _connectionString = Databases[0].ConnectionString(database);
         _route = new DatabaseRoute(Databases[0], database);
         await RepairAsync();
+        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [.. Urls], RequestTimeout = TimeSpan.FromMinutes(2) });
+        await OrdersState.CreateAsync(client, _connectionString);
+    }
+
+    public async Task<NpgsqlConnection> ConnectToDatabaseAsync()
+    {
+        NpgsqlConnection connection = new(new NpgsqlConnectionStringBuilder(_connectionString) { Pooling = false }.ConnectionString);
+        await connection.OpenAsync();
+        return connection;
     }
 
     public override async Task<CoordinatorClient> ConnectAsync(Action<CoordinatorClientOptions>? configure = null)

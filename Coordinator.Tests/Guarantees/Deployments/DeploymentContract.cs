@@ -28,6 +28,9 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
     public Task The_leader_loses_its_database() => TakeOverAsync(deployment => deployment.CutLeaderFromDatabaseAsync());
 
     [Fact]
+    public Task A_takeover_lasts_longer_than_the_TTL() => RunAsync(deployment => LongTakeoverScenario.RunAsync((ApplicationDeployment)deployment));
+
+    [Fact]
     public Task All_databases_crash() => RunAsync(async deployment =>
         await new GuaranteesScenario(await deployment.ConnectAsync(OutlastOutage), await deployment.ConnectAsync(OutlastOutage)).RunAsync(async () =>
         {

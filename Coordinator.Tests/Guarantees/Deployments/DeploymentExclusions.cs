@@ -15,6 +15,10 @@ internal static class DeploymentExclusions
             [SingleServer, EmbeddedHost],
             "No other server can take over."),
         (
+            [nameof(DeploymentContract.A_takeover_lasts_longer_than_the_TTL)],
+            [DatabasePerPeer, SharedDatabase, SingleServer, ClusterHost, EmbeddedHost, OwnSilos],
+            "Only an application instance loads the state in a takeover."),
+        (
             [nameof(DeploymentContract.All_processes_restart_without_the_first_database)],
             [SharedDatabase, SingleServer, EmbeddedHost, Direct, ThroughDatabase, OwnSilos, MixedDirect, MixedThroughDatabase],
             "The deployment has only one database."),

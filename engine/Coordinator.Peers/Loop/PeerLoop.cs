@@ -259,6 +259,7 @@ public sealed class PeerLoop : IAsyncDisposable
             hasTicked |= input is PeerLoopInput.Tick;
             Feed(input);
         }
+        _replica.InputsEnded(NowUs());
         Execute(_replica.EndTurn());
         _ticks.Follow(_replica, IsSelfContained, hasTicked);
     }

@@ -76,6 +76,9 @@ internal sealed class LeaderClock(long electionTimeoutUs)
         _readAtUs = Math.Max(_readAtUs, nowUs);
     }
 
+    /// <summary>Sets the clock back to an earlier reading.</summary>
+    public void Rewind(long valueUs) => ValueUs = Math.Clamp(valueUs, 1, ValueUs);
+
     /// <summary>Advances the clock unless the quorum is unresponsive or an append is stalled.</summary>
     /// <param name="quorumHeardUs">The time at which a quorum last responded to this leader.</param>
     /// <param name="oldestAppendUs">

@@ -17,6 +17,12 @@ internal sealed class LogTimeTracker(ReplicaContext replica, PeerContactTracker 
     /// <summary>The leader's uncommitted appends, oldest first.</summary>
     private readonly Queue<(long LastIndex, long SinceUs)> _appendTimes = new();
 
+    /// <summary>
+    /// The time of the last epoch check before the database became unavailable, and the clock's reading at that time.
+    /// The value is null while the database is available.
+    /// </summary>
+    private (long AtUs, long ClockUs)? _lastConfirmed;
+
     /// <summary>Whether this replica is the leader and its clock supplies the timestamps.</summary>
     public bool IsRunning => _clock.IsRunning;
 
@@ -33,6 +39,7 @@ internal sealed class LogTimeTracker(ReplicaContext replica, PeerContactTracker 
     public void Start()
     {
         _appendTimes.Clear();
+        _lastConfirmed = null;
         _clock.Start(replica.Raft.Term, LastTermBefore(replica.Raft.Term), HighestStampUs(), replica.NowUs);
     }
 
@@ -45,13 +52,33 @@ internal sealed class LogTimeTracker(ReplicaContext replica, PeerContactTracker 
     /// Advances the leader's log time clock. This is the first step at the end of a replica turn, so that the messages
     /// and proposals of that turn carry the current time.
     /// </summary>
-    public void Advance()
+    /// <param name="confirmedUs">The last time at which this activation is known to have owned the peer's row.</param>
+    public void Advance(long confirmedUs)
     {
         if (!replica.IsLeader || !_clock.IsRunning)
             return;
         while (_appendTimes.TryPeek(out var append) && append.LastIndex <= replica.Raft.CommitIndex)
             _appendTimes.Dequeue();
-        _clock.Advance(replica.NowUs, peers.QuorumContactUs(), _appendTimes.TryPeek(out var oldest) ? oldest.SinceUs : null);
+        long quorumHeardUs = _lastConfirmed is null ? peers.QuorumContactUs() : long.MinValue / 2;
+        _clock.Advance(replica.NowUs, quorumHeardUs, _appendTimes.TryPeek(out var oldest) ? oldest.SinceUs : null);
+        if (confirmedUs > _lastConfirmed?.AtUs)
+            _lastConfirmed = null;
+    }
+
+    /// <summary>
+    /// Discards the time since a single voter last confirmed its epoch, and stops the clock until it does so again.
+    /// Clients might not have counted that time, because of a takeover that a failover has undone (safety rule 33).
+    /// </summary>
+    /// <param name="keepsLog">
+    /// False if the log is reloaded next. The clock then ignores the timestamps of entries that might not be stored.
+    /// </param>
+    public void DiscardUnconfirmedTime(long confirmedUs, bool keepsLog)
+    {
+        if (!_clock.IsRunning)
+            return;
+        if (_lastConfirmed is not { } last || last.AtUs != confirmedUs)
+            _lastConfirmed = last = (confirmedUs, _clock.ValueUs - (replica.NowUs - confirmedUs));
+        _clock.Rewind(keepsLog ? Math.Max(last.ClockUs, HighestStampUs()) : last.ClockUs);
     }
 
     public void Appended(long index) => _appendTimes.Enqueue((index, replica.NowUs));

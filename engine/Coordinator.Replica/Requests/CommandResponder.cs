@@ -241,6 +241,7 @@ internal sealed class CommandResponder(ReplicaContext replica, LogTimeTracker ti
             {
                 SessionId = ticket.SessionId,
                 TtlUs = ttlUs,
+                Term = alive ? replica.Raft.Term.Value : 0,
                 Error = alive ? ErrorCode.Ok : ErrorCode.SessionNotFound,
             }));
         }

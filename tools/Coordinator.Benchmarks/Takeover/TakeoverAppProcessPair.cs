@@ -1,5 +1,3 @@
-using System.ComponentModel;
-using System.Diagnostics;
 using Coordinator.Benchmarks.Locks;
 using Npgsql;
 
@@ -8,13 +6,6 @@ namespace Coordinator.Benchmarks.Takeover;
 /// <summary>Two processes of <see cref="TakeoverBenchmarkApp"/> that share a new database.</summary>
 internal sealed class TakeoverAppProcessPair : IAsyncDisposable
 {
-    /// <summary>
-    /// Runs a program with its own process IDs and shared memory, as on another machine. An instance then has no proof
-    /// that the other instance has exited.
-    /// </summary>
-    private static readonly string[] Isolation =
-        ["unshare", "-Urpf", "--kill-child", "--mount-proc", "sh", "-c", "mount -t tmpfs tmpfs /dev/shm && exec \"$@\"", "sh"];
-
     private readonly int[] _ports = [ServerProcess.FreePort(), ServerProcess.FreePort()];
     private readonly Task<ApplicationProcess>[] _instances;
     private readonly Func<int, Task<ApplicationProcess>> _startAtPort;
@@ -24,7 +15,7 @@ internal sealed class TakeoverAppProcessPair : IAsyncDisposable
     {
         ConnectionString = new NpgsqlConnectionStringBuilder(database.ConnectionString) { Database = $"takeover_{Guid.NewGuid():N}" }.ConnectionString;
         _startAtPort = port => ApplicationProcess.StartBuildAsync(
-            program, [TakeoverBenchmarkApp.Command, ConnectionString, $"{port}", $"{ttl}"], database, isIsolated ? Isolation : []);
+            program, [TakeoverBenchmarkApp.Command, ConnectionString, $"{port}", $"{ttl}"], database, isIsolated ? ProcessIsolation.Launcher : []);
         _instances = [.. _ports.Select(_startAtPort)];
     }
 
@@ -41,7 +32,7 @@ internal sealed class TakeoverAppProcessPair : IAsyncDisposable
         PostgresPrimaryStandbyPair database, int? ttl, bool isIsolated, string? program, CancellationToken stopped)
     {
         if (isIsolated)
-            await CheckIsolationAsync(stopped);
+            await ProcessIsolation.CheckAsync(stopped);
         TakeoverAppProcessPair pair = new(database, ttl, isIsolated, program);
         try
         {
@@ -81,22 +72,6 @@ internal sealed class TakeoverAppProcessPair : IAsyncDisposable
             ApplicationProcess instance = await started;
             await instance.KillAsync();
             await instance.DisposeAsync();
-        }
-    }
-
-    private static async Task CheckIsolationAsync(CancellationToken stopped)
-    {
-        try
-        {
-            using Process trial = Process.Start(new ProcessStartInfo(Isolation[0], [.. Isolation[1..], "true"]) { RedirectStandardError = true })!;
-            string error = await trial.StandardError.ReadToEndAsync(stopped);
-            await trial.WaitForExitAsync(stopped);
-            if (trial.ExitCode != 0)
-                throw new NotSupportedException($"The namespaces cannot be created: {error.Trim()}");
-        }
-        catch (Win32Exception e)
-        {
-            throw new NotSupportedException($"unshare cannot be started: {e.Message}", e);
         }
     }
 }

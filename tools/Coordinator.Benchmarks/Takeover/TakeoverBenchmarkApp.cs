@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
+using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -11,7 +12,7 @@ namespace Coordinator.Benchmarks.Takeover;
 /// An application instance that <see cref="TakeoverBenchmark"/> runs as a child process. It reads one command per line
 /// from standard input and responds with one line.
 /// </summary>
-internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
+internal sealed class TakeoverBenchmarkApp(CoordinatorClient client, string connectionString)
 {
     public const string Command = "takeover-application";
 
@@ -27,7 +28,7 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
     private Task<TimeSpan>? _probe;
     private volatile bool _isProbeEnding;
 
-    /// <summary>Runs the application. Only the main thread blocks, so the thread pool stays available.</summary>
+    /// <summary>Runs the application. No pool thread blocks, so the thread pool stays available.</summary>
     /// <param name="args">The connection string, the port, and the session TTL in seconds or an empty string.</param>
     public static int Run(string[] args)
     {
@@ -44,16 +45,23 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
     }
 
     /// <summary>Starts an application that has a Coordinator client, and executes the commands.</summary>
-    public static int Serve(HostApplicationBuilder builder)
+    /// <param name="execute">Executes an additional command, and returns null for any other command.</param>
+    public static int Serve(HostApplicationBuilder builder, Func<string, string?>? execute = null)
     {
         using IHost host = builder.Build();
         host.Start();
-        TakeoverBenchmarkApp application = new(host.Services.GetRequiredService<CoordinatorClient>());
+        TakeoverBenchmarkApp application = new(host.Services.GetRequiredService<CoordinatorClient>(), builder.Configuration["ConnectionStrings:shop"] ?? "");
         application.CycleAsync("start").GetAwaiter().GetResult();
         Console.WriteLine("ready");
-        while (Console.ReadLine() is { } line)
-            Console.WriteLine(application.ExecuteAsync(line).GetAwaiter().GetResult());
-        host.StopAsync().GetAwaiter().GetResult();
+        void ReadCommands()
+        {
+            while (Console.ReadLine() is { } line)
+                Console.WriteLine(execute?.Invoke(line) ?? application.ExecuteAsync(line).GetAwaiter().GetResult());
+            host.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+        }
+
+        new Thread(ReadCommands) { IsBackground = true }.Start();
+        host.WaitForShutdown();
         return 0;
     }
 
@@ -85,6 +93,9 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client)
             case ["fill", var megabytes]:
                 await FillAsync(int.Parse(megabytes, CultureInfo.InvariantCulture));
                 return "filled";
+            case ["orders"]:
+                await OrdersState.CreateAsync(client, connectionString);
+                return "aged";
             case ["locks", var count]:
                 return (await CycleManyAsync(int.Parse(count, CultureInfo.InvariantCulture))).ToString(CultureInfo.InvariantCulture);
             case ["starve", var seconds]:

@@ -79,7 +79,7 @@ internal sealed class InstanceSimulation
     }
 
     /// <summary>Returns a scenario with one peer, no other clients, and the replica options of an instance.</summary>
-    private static Scenario CreateScenario(ulong seed, Prng random) => Scenario.Draw(seed, random) with
+    public static Scenario CreateScenario(ulong seed, Prng random) => Scenario.Draw(seed, random) with
     {
         Peers = 1,
         Clients = 0,

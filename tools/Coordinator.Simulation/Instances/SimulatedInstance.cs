@@ -68,6 +68,8 @@ internal sealed class SimulatedInstance : ILocalServer
 
     public string? GracePeriod => null;
 
+    public ITakeoverProver? TakeoverProver => null;
+
     private long NowUs => _world.Events.NowUs;
 
     private TimeSpan Now => TimeSpan.FromMicroseconds(NowUs);

@@ -18,6 +18,7 @@ internal sealed class AsyncClientStateMachineAdapter
     private readonly SimulatedWorld _world;
     private readonly IClientTransport _transport;
     private readonly ClientStateMachine _machine;
+    private readonly ITakeoverProver? _prover;
     private long _tick;
 
     /// <summary>Creates a client that has its own process and random timeouts, and connects to the silos.</summary>
@@ -28,7 +29,7 @@ internal sealed class AsyncClientStateMachineAdapter
 
     public AsyncClientStateMachineAdapter(SimulatedWorld world, VirtualTimeAsyncRunner process, IClientTransport transport, ClientStateMachineOptions options)
     {
-        (_world, Process, _transport) = (world, process, transport);
+        (_world, Process, _transport, _prover) = (world, process, transport, options.LocalServer?.TakeoverProver);
         _machine = new ClientStateMachine(options, Now);
     }
 
@@ -134,6 +135,9 @@ internal sealed class AsyncClientStateMachineAdapter
                 break;
             case ClientEffect.Send send:
                 _transport.Send(send.Frame);
+                break;
+            case ClientEffect.RequestTakeoverProof:
+                _prover!.Prove(group: 0, proof => Run(() => _machine.OnTakeoverProof(proof, Now)));
                 break;
             case ClientEffect.SessionLost lost:
                 Lost?.Invoke(holding => holding.Session == lost.Session);

@@ -6,6 +6,7 @@ using Coordinator.Simulation.Instances;
 using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Registers;
 using Coordinator.Simulation.Rollouts;
+using Coordinator.Simulation.Takeovers;
 
 namespace Coordinator.Simulation.Running;
 
@@ -44,7 +45,8 @@ internal static class PlantedBugDetectionChecker
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
-        ulong first = bug.Seed >= InstanceSimulation.FirstSeed ? InstanceSimulation.FirstSeed
+        ulong first = bug.Seed >= TakeoverSimulation.FirstSeed ? TakeoverSimulation.FirstSeed
+            : bug.Seed >= InstanceSimulation.FirstSeed ? InstanceSimulation.FirstSeed
             : bug.Seed >= PaxosRegisterSimulation.FirstSeed ? PaxosRegisterSimulation.FirstSeed
             : bug.Seed >= FailoverSimulation.FirstSeed ? FailoverSimulation.FirstSeed
             : bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed

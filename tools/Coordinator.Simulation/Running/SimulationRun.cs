@@ -6,6 +6,7 @@ using Coordinator.Simulation.Failover;
 using Coordinator.Simulation.Faults;
 using Coordinator.Simulation.Instances;
 using Coordinator.Simulation.Registers;
+using Coordinator.Simulation.Takeovers;
 
 namespace Coordinator.Simulation.Running;
 
@@ -43,8 +44,8 @@ internal static class SimulationRun
                     new FailoverSimulation(seed, events, trace).Run();
                 return new RunResult(new CoverageCounter(), events.NowUs, Peers: 0, events.Executed, trace.Hash, trace.Lines);
             }
-            SimulatedWorld world = seed >= InstanceSimulation.FirstSeed
-                ? new InstanceSimulation(seed, bug, events, trace).Run()
+            SimulatedWorld world = seed >= TakeoverSimulation.FirstSeed ? new TakeoverSimulation(seed, bug, events, trace).Run()
+                : seed >= InstanceSimulation.FirstSeed ? new InstanceSimulation(seed, bug, events, trace).Run()
                 : Run(seed, bug, reduction ?? RetainedFaultsAndClients.None, events, trace);
             return new RunResult(world.Coverage, events.NowUs, world.Scenario.Peers, events.Executed, trace.Hash, trace.Lines);
         }

@@ -32,8 +32,8 @@ internal sealed class UnconfirmedCommitDetector
     /// Returns whether the warning affects the commit. A warning that names no PostgreSQL source file is assumed to
     /// affect the commit.
     /// </summary>
-    private static bool ConcernsCommit(PostgresNotice notice) =>
-        string.IsNullOrEmpty(notice.File) || notice.File.EndsWith(WaitForStandby, StringComparison.Ordinal);
+    public static bool ConcernsCommit(PostgresNotice notice) =>
+        notice.InvariantSeverity is "WARNING" && (string.IsNullOrEmpty(notice.File) || notice.File.EndsWith(WaitForStandby, StringComparison.Ordinal));
 
     private void Noticed(object sender, NpgsqlNoticeEventArgs args)
     {

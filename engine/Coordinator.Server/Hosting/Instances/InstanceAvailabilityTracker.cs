@@ -35,6 +35,8 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
 
     public string? GracePeriod => Running?.Host.GetGracePeriodEnds() is var (locks, leases) ? GracePeriodText.Of(locks, leases) : null;
 
+    public ITakeoverProver? TakeoverProver { get; set; }
+
     public string? Route => Running is { Route: null } ? "" : RefreshRoute().Route;
 
     public bool IsForwardingStalled => RefreshRoute().IsForwardingStalled;

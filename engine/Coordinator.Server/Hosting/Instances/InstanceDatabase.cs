@@ -10,6 +10,7 @@ namespace Coordinator.Server.Instances;
 internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin Login)
 {
     private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxBorrowWait = TimeSpan.FromSeconds(1);
 
     /// <summary>The instance's single connection to the Orleans tables, or null if no silo is running.</summary>
     public ConnectionSource? Tables { get; set; }
@@ -64,6 +65,27 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
     /// <summary>Runs a short command on a connection that the instance already has, if there is one.</summary>
     public Task<T> UseAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken) =>
         Messages is { } messages ? messages.UseAsync(command, cancellationToken) : UseTablesAsync(command, cancellationToken);
+
+    /// <summary>Like <see cref="UseAsync"/>, but blocks the calling thread instead of using the thread pool.</summary>
+    /// <param name="timeout">The timeout of the command. <see cref="Messages"/> has its own timeout instead.</param>
+    public T Use<T>(Func<NpgsqlConnection, T> command, TimeSpan timeout)
+    {
+        if (Messages is { } messages)
+            return messages.UseAsync(connection => Task.FromResult(command(connection)), CancellationToken.None).GetAwaiter().GetResult();
+        // A second connection is the last resort, because it could take the slot that the next primary needs.
+        NpgsqlConnection? shared = TryBorrowTables();
+        using ConnectionSource? temporary = shared is null ? OpenTables() : null;
+        NpgsqlConnection connection = shared ?? temporary!.OpenConnection();
+        try
+        {
+            NpgsqlBlockingIoExtensions.Begin(connection);
+            return CommandTimeoutWatchdog.Run(connection, () => command(connection), timeout, TimeProvider.System);
+        }
+        finally
+        {
+            NpgsqlBlockingIoExtensions.Close(connection);
+        }
+    }
 
     /// <summary>Tests the connection.</summary>
     /// <returns>The error message, or null if the database is reachable and can commit.</returns>
@@ -123,6 +145,25 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
                 $"The database {name} does not exist, and the application's user is not allowed to create it. "
                 + $"Ask a database administrator to run: CREATE DATABASE {name} OWNER {new NpgsqlCommandBuilder().QuoteIdentifier(server.Username ?? "")}", e);
         }
+    }
+
+    /// <summary>
+    /// Returns the connection of <see cref="Tables"/>, or null if it stays in use. A command that waits for a starved
+    /// thread pool keeps that connection.
+    /// </summary>
+    private NpgsqlConnection? TryBorrowTables()
+    {
+        using CancellationTokenSource abandoned = new();
+        if (Tables?.OpenConnectionAsync(abandoned.Token) is not { } opening)
+            return null;
+        if (Task.WaitAny([opening], MaxBorrowWait) == 0)
+            return opening.GetAwaiter().GetResult();
+        abandoned.Cancel();
+        // The connection can still arrive. A failure needs no handling, because the caller opens another connection.
+        _ = opening.ContinueWith(
+            late => (late.Exception is null && !late.IsCanceled ? late.Result : null)?.Dispose(),
+            CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        return null;
     }
 
     private async Task<T> UseTablesAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)

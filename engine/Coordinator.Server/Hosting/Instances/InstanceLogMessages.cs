@@ -66,6 +66,9 @@ internal static partial class InstanceLogMessages
     [LoggerMessage(4549, LogLevel.Debug, "The takeover code was not compiled in advance, so this instance's first takeover will be slower")]
     public static partial void WarmUpFailed(ILogger log, Exception exception);
 
+    [LoggerMessage(4546, LogLevel.Debug, "The database did not confirm whether a takeover is in progress. {Why}")]
+    public static partial void TakeoverProofFailed(ILogger log, string why);
+
     [LoggerMessage(4505, LogLevel.Warning,
         "This instance is stopping without waiting for its unavailable database. Its locks are released when its session expires. {Why}")]
     public static partial void StopsWithoutDatabase(ILogger log, string why);

@@ -64,6 +64,14 @@ internal static class InstanceKeyTable
         ON CONFLICT (hash) DO UPDATE SET seen_at = now()
         """;
 
+    /// <summary>
+    /// Inserts a row with the random key <c>$1</c>. The transaction then has to wait for the disk and the standbys.
+    /// </summary>
+    public const string InsertProofSql = $"INSERT INTO {Table} (hash) VALUES (uuid_send($1))";
+
+    /// <summary>Deletes that row in the same transaction, so that no other transaction ever sees it.</summary>
+    public const string DeleteProofSql = $"DELETE FROM {Table} WHERE hash = uuid_send($1)";
+
     /// <summary>Whether an instance has explicitly chosen direct connections.</summary>
     public const string IsDirectChosenSql = $"EXISTS (SELECT FROM {Table} WHERE hash = 'direct')";
 
