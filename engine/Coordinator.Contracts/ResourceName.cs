@@ -53,6 +53,10 @@ public static class ResourceName
 
     private static string? CharacterProblem(string text)
     {
+        // A takeover checks tens of thousands of names before the runtime has optimized this code. The framework's
+        // searches are precompiled.
+        if (!text.AsSpan().ContainsAnyExceptInRange(' ', '~'))
+            return null;
         for (int i = 0; i < text.Length; i++)
         {
             char c = text[i];
@@ -72,6 +76,8 @@ public static class ResourceName
 
     private static string? SegmentProblem(string name)
     {
+        if (name[0] is not ('/' or '.') && name[^1] != '/' && !name.Contains("//", StringComparison.Ordinal) && !name.Contains("/.", StringComparison.Ordinal))
+            return null;
         foreach (Range range in name.AsSpan().Split('/'))
         {
             ReadOnlySpan<char> segment = name.AsSpan(range);

@@ -30,11 +30,10 @@ internal static class PastGrantSnapshotSection
         foreach (PastGrantBuffer list in (PastGrantBuffer[])[ended.Long, ended.Short])
         {
             int count = reader.Count("the number of ended grants", PastGrantHistory.RetainedLongGrants + PastGrantBuffer.BlockSize);
-            long previous = 0;
+            PastGrant holding = default;
             for (int i = 0; i < count; i++)
             {
-                PastGrant holding = ReadHolding(state, reader, previous, ended.NextNumber);
-                previous = holding.Number;
+                holding = ReadHolding(state, reader, holding.Number, holding.SessionMetadata ?? "", ended.NextNumber);
                 list.Add(holding);
             }
             reader.Require(list.Count == count, "the number of ended grants exceeds the retention limit.");
@@ -58,7 +57,7 @@ internal static class PastGrantSnapshotSection
         writer.Text(holding.EndedBy);
     }
 
-    private static PastGrant ReadHolding(CoordinationState state, SnapshotReader reader, long previous, long next)
+    private static PastGrant ReadHolding(CoordinationState state, SnapshotReader reader, long previous, string previousMetadata, long next)
     {
         long number = reader.Int64("an ended grant's number", previous + 1, next - 1);
         var kind = (HoldingKind)reader.Byte("an ended grant's kind");
@@ -74,7 +73,7 @@ internal static class PastGrantSnapshotSection
             Permits = reader.Int32("an ended grant's permit count"),
             Name = StateSnapshotSerializer.ReadName(reader, "an ended grant's name", previous: null),
             SessionId = reader.Int64("an ended grant's session", 0, long.MaxValue),
-            SessionMetadata = StateSnapshotSerializer.ReadLabel(reader, "an ended grant's session metadata"),
+            SessionMetadata = StateSnapshotSerializer.ReadLabel(reader, "an ended grant's session metadata", previousMetadata),
             Label = StateSnapshotSerializer.ReadLabel(reader, "an ended grant's label"),
             Token = reader.Int64("an ended grant's token", 0, long.MaxValue),
             FromUnixMs = StateSnapshotSerializer.ReadTimeOfDay(state, reader, "an ended grant's start time"),

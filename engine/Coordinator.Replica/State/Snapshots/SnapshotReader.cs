@@ -99,9 +99,12 @@ internal sealed class SnapshotReader
 
     public Guid Guid(string field) => new(Take(16, field), bigEndian: true);
 
-    public string Text(string field)
+    /// <param name="expected">A text that is returned instead of a new string if it is equal and ASCII.</param>
+    public string Text(string field, string expected = "")
     {
         ReadOnlySpan<byte> bytes = Bytes(field, Limits.LabelBytesMax);
+        if (bytes.Length == expected.Length && (bytes.IsEmpty || Ascii.Equals(bytes, expected)))
+            return expected;
         string text = "";
         try
         {

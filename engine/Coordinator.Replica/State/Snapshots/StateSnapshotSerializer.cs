@@ -83,10 +83,11 @@ internal static class StateSnapshotSerializer
     public static long ReadTimeOfDay(CoordinationState state, SnapshotReader reader, string field) =>
         state.FeatureLevel >= FeatureLevels.TimesOfDay ? reader.Int64(field, 0, MaxUnixMs) : 0;
 
-    public static string ReadLabel(SnapshotReader reader, string field)
+    /// <param name="previous">A valid label that this one is likely to repeat.</param>
+    public static string ReadLabel(SnapshotReader reader, string field, string previous = "")
     {
-        string label = reader.Text(field);
-        if (ResourceName.LabelProblem(label) is { } problem)
+        string label = reader.Text(field, previous);
+        if (!ReferenceEquals(label, previous) && ResourceName.LabelProblem(label) is { } problem)
             reader.Fail($"{field} is invalid: {problem}");
         return label;
     }
