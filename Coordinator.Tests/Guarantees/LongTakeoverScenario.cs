@@ -5,7 +5,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Guarantees;
 
-/// <summary>Checks that two instances keep their locks while one of them loads the state for longer than the TTL.</summary>
+/// <summary>Checks that two instances keep their locks while one of them loads for longer than the TTL.</summary>
 internal static class LongTakeoverScenario
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);

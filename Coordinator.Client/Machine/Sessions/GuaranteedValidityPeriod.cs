@@ -26,7 +26,7 @@ internal sealed class GuaranteedValidityPeriod(DualClockTimestamp start, TimeSpa
 
     public TimeSpan Validity => validity;
 
-    /// <summary>The time since <see cref="Start"/> in which log time is known to have stopped (safety rule 33).</summary>
+    /// <summary>The time since <see cref="Start"/> in which log time was provably stopped (safety rule 33).</summary>
     public TimeSpan Credit { get; private init; }
 
     /// <summary>

@@ -94,7 +94,7 @@ internal sealed class TakeoverHolder : ILocalServer, ITakeoverProver, IClientTra
 
     public void Disconnect() => _received = null;
 
-    /// <summary>Lets a request wait for a leader, so that a keep-alive can be confirmed long after it was sent.</summary>
+    /// <summary>Lets a request wait for a leader, so that a keep-alive is confirmed long after it was sent.</summary>
     private void Forward(ClientFrame request, long deadlineUs, Action<ServerFrame> connection)
     {
         void OnResponse(ServerFrame response)

@@ -13,7 +13,8 @@ namespace Coordinator.Server.Instances;
 internal sealed class DatabaseTakeoverProver(Func<InstanceDatabase> database, ILogger log) : ITakeoverProver
 {
     // A second row is enough to show that the group has other peers.
-    private const string ReadSql = $"SELECT storage_id, epoch, term, {PostgresSessionConfigurator.ServerStart} FROM coordinator.peer WHERE group_id = $1 LIMIT 2";
+    private const string ReadSql =
+        $"SELECT storage_id, epoch, term, {PostgresSessionConfigurator.ServerStart} FROM coordinator.peer WHERE group_id = $1 LIMIT 2";
 
     /// <summary>Longer than a slow commit, but short enough for a second attempt within a default TTL.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
