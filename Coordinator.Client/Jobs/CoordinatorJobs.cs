@@ -8,12 +8,13 @@ namespace Coordinator.Client;
 /// <summary>Inspects and controls scheduled jobs.</summary>
 /// <remarks>
 /// Application instances register and run jobs through the Coordinator.Hosting package. A job run holds an exclusive
-/// lock that has the same name as the job. You can therefore also use <see cref="CoordinatorLocks"/> to inspect or stop
-/// the run. The methods throw the same exceptions as the methods of <see cref="CoordinatorHoldings"/>.
+/// lock that has the same name as the job. You can therefore also use <see cref="CoordinatorLocks"/> to inspect the
+/// run. The methods throw the same exceptions as the methods of <see cref="CoordinatorHoldings"/>.
 /// </remarks>
 public partial class CoordinatorJobs
 {
     private const int MaxPastRuns = 20;
+    private const int FailuresLevel = 14;
 
     private readonly ClientGroupRouter _groups;
 
@@ -98,15 +99,14 @@ public partial class CoordinatorJobs
     /// <exception cref="CoordinatorException">
     /// The request was rejected. The code is <see cref="ErrorCode.RunNotDue"/> if the time is in the future,
     /// <see cref="ErrorCode.RunAlreadyStarted"/> if the run for that time is in progress,
-    /// <see cref="ErrorCode.TooManyWaiters"/> if 20 requested runs are waiting, and
+    /// <see cref="ErrorCode.TooManyWaiters"/> if 50 requested runs are waiting (20 below feature level 14), and
     /// <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 11.
     /// </exception>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> RerunAsync(string name, DateTimeOffset scheduledFor, CancellationToken cancellationToken = default)
     {
         AcquireRequestExecutor.CheckName(name);
-        ArgumentOutOfRangeException.ThrowIfLessThan(scheduledFor, DateTimeOffset.UnixEpoch.AddMilliseconds(1));
-        Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = JobChange.Rerun, DueUnixMs = scheduledFor.ToUnixTimeMilliseconds() } };
+        Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = JobChange.Rerun, DueUnixMs = DueMsOf(scheduledFor) } };
         CallResult completion = await _groups.RunAsync(new WriteOperation(command), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false);
         (CommandAnswer response, _) = (CallResult.Responded)completion;
         ErrorCode code = response.Result.Error;
@@ -119,16 +119,73 @@ public partial class CoordinatorJobs
             ErrorCode.RunAlreadyStarted => throw CoordinatorExceptionFactory.Of(code, $"{failed}: that run is in progress. Wait until it has ended."),
             ErrorCode.TooManyWaiters => throw CoordinatorExceptionFactory.Of(code,
                 $"{failed}: too many requested runs are waiting. Wait until one has started."),
-            // The request passed the client's validation, so only an older server can consider it invalid.
-            ErrorCode.InvalidRequest or ErrorCode.MemberNotUpgraded => throw CoordinatorExceptionFactory.Of(
-                ErrorCode.MemberNotUpgraded,
-                $"{failed}: reruns require feature level 11. Upgrade all servers, or all instances that host Coordinator. "
-                    + "Then run \"coordctl confirm-upgrade\" or call Cluster.ConfirmUpgradeAsync(11)."),
+            _ when IsUnsupported(code) => throw NotUpgraded($"{failed}: reruns require", level: 11),
             _ => throw CoordinatorExceptionFactory.Of(code, response.Message),
         };
     }
 
-    /// <summary>Removes a job that no instance registers anymore, together with its past runs.</summary>
+    /// <summary>Stops the run of a job that is in progress. The job's schedule is not affected.</summary>
+    /// <remarks>
+    /// The instance that executes the run cancels the run's token, and the run ends when its code observes that token.
+    /// The method does not wait for the end. The run is not retried or restarted, regardless of how it ends.
+    /// </remarks>
+    /// <param name="name">The name of the job.</param>
+    /// <param name="fencingToken">
+    /// The <see cref="JobRunDescription.FencingToken"/> of the run, or <see langword="null"/> to stop any run.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The run might still be stopped.
+    /// </param>
+    /// <returns><see langword="true"/> if the run was in progress, or <see langword="false"/> otherwise.</returns>
+    /// <exception cref="CoordinatorException">
+    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 14.
+    /// </exception>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
+    public virtual async Task<bool> StopRunAsync(string name, long? fencingToken = null, CancellationToken cancellationToken = default)
+    {
+        AcquireRequestExecutor.CheckName(name);
+        if (fencingToken is { } token)
+            ArgumentOutOfRangeException.ThrowIfNegativeOrZero(token, nameof(fencingToken));
+        ChangeJob stop = new() { Name = name, Change = JobChange.StopRun, Token = fencingToken ?? 0 };
+        return await ChangeRunAsync(stop, $"Stopping a run of job '{name}' requires", cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Lists the unresolved failures of the jobs whose names start with a prefix, across all groups.</summary>
+    /// <remarks>
+    /// A failure is a run that failed, was lost, or was stopped without a user's request. The cluster retains the
+    /// latest 50 failures of each job for 30 days. A successful retry or <see cref="RerunAsync">rerun</see> resolves a
+    /// failure, and so does <see cref="DismissFailureAsync"/>.
+    /// </remarks>
+    /// <param name="prefix">The name prefix. An empty prefix matches all jobs.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>The failures, with the latest due time first.</returns>
+    /// <exception cref="CoordinatorException">
+    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 14.
+    /// </exception>
+    public virtual IAsyncEnumerable<JobFailureDescription> ListFailuresAsync(string prefix = "", CancellationToken cancellationToken = default) =>
+        new InlineResumingEnumerable<JobFailureDescription>(ListFailuresInOrderAsync(prefix, cancellationToken));
+
+    /// <summary>Removes a failure from the result of <see cref="ListFailuresAsync"/> without a rerun.</summary>
+    /// <remarks>The job's past runs, its waiting retries and its health check are not affected.</remarks>
+    /// <param name="name">The name of the job.</param>
+    /// <param name="scheduledFor">The due time of the failed run.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The failure might still be dismissed.
+    /// </param>
+    /// <returns><see langword="true"/> if the failure existed, or <see langword="false"/> otherwise.</returns>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="scheduledFor"/> is before 1970.</exception>
+    /// <exception cref="CoordinatorException">
+    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 14.
+    /// </exception>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
+    public virtual async Task<bool> DismissFailureAsync(string name, DateTimeOffset scheduledFor, CancellationToken cancellationToken = default)
+    {
+        AcquireRequestExecutor.CheckName(name);
+        ChangeJob dismiss = new() { Name = name, Change = JobChange.DismissFailure, DueUnixMs = DueMsOf(scheduledFor) };
+        return await ChangeRunAsync(dismiss, $"Dismissing a failure of job '{name}' requires", cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Removes a job that no instance registers anymore, together with its past runs and failures.</summary>
     /// <param name="name">The name of the job.</param>
     /// <param name="cancellationToken">
     /// A token that cancels the wait for the response. The job might still be removed.
@@ -143,6 +200,71 @@ public partial class CoordinatorJobs
     public virtual Task<bool> RemoveAsync(string name, CancellationToken cancellationToken = default) =>
         ChangeAsync(name, JobChange.Remove, cancellationToken);
 
+    private static long DueMsOf(DateTimeOffset scheduledFor)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(scheduledFor, DateTimeOffset.UnixEpoch.AddMilliseconds(1));
+        return scheduledFor.ToUnixTimeMilliseconds();
+    }
+
+    // The request passed the client's validation, so only an older server can consider it invalid.
+    private static bool IsUnsupported(ErrorCode code) => code is ErrorCode.InvalidRequest or ErrorCode.MemberNotUpgraded;
+
+    private static CoordinatorException NotUpgraded(string requires, int level) => CoordinatorExceptionFactory.Of(
+        ErrorCode.MemberNotUpgraded,
+        $"{requires} feature level {level}. Upgrade all servers, or all instances that host Coordinator. "
+            + $"Then run \"coordctl confirm-upgrade\" or call Cluster.ConfirmUpgradeAsync({level}).");
+
+    /// <summary>Sends a stop or a dismissal, and returns whether the cluster found the run.</summary>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
+    private async Task<bool> ChangeRunAsync(ChangeJob change, string requires, CancellationToken cancellationToken)
+    {
+        CallResult completion = await _groups
+            .RunAsync(new WriteOperation(new Command { ChangeJob = change }), GroupRoutingKey.Of(change.Name), cancellationToken).ConfigureAwait(false);
+        (CommandAnswer response, _) = (CallResult.Responded)completion;
+        ErrorCode code = response.Result.Error;
+        return code is ErrorCode.Ok or ErrorCode.JobNotFound ? response.Result.Token != 0
+            : throw (IsUnsupported(code) ? NotUpgraded(requires, FailuresLevel) : CoordinatorExceptionFactory.Of(code, response.Message));
+    }
+
+    /// <summary>Returns the groups that can contain names with a prefix.</summary>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
+    private async Task<IEnumerable<int>> GroupsOfAsync(string prefix, CancellationToken cancellationToken)
+    {
+        if (ResourceName.PrefixProblem(prefix) is { } problem)
+            throw new ArgumentException(problem, nameof(prefix));
+        int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
+        return GroupRoutingKey.OfPrefix(prefix).In(groups) is { } one ? [one] : Enumerable.Range(0, groups);
+    }
+
+    // Each group lists its failures in the order of their recording, and limits their total size.
+    private async IAsyncEnumerable<JobFailureDescription> ListFailuresInOrderAsync(
+        string? prefix, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        prefix ??= "";
+        List<JobFailureInfo> failures = [];
+        foreach (int group in await GroupsOfAsync(prefix, cancellationToken).ConfigureAwait(false))
+        {
+            QueryAnswer? page = null;
+            do
+            {
+                ListJobFailures list = new() { Prefix = prefix, BeforeNumber = page?.JobFailures[^1].Number ?? 0 };
+                try
+                {
+                    page = await _groups.ReadAsync(new Query { ListJobFailures = list }, GroupRoutingKey.OfGroup(group), cancellationToken)
+                        .ConfigureAwait(false);
+                }
+                catch (CoordinatorException e) when (IsUnsupported(e.Code))
+                {
+                    throw NotUpgraded("Listing job failures requires", FailuresLevel);
+                }
+                failures.AddRange(page.JobFailures);
+            }
+            while (page.More);
+        }
+        foreach (JobFailureInfo failure in failures.OrderByDescending(one => one.Run.DueUnixMs).ThenBy(one => one.Job, StringComparer.Ordinal))
+            yield return JobFailureDescription.Of(failure);
+    }
+
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     private async Task<bool> ChangeAsync(string name, JobChange change, CancellationToken cancellationToken)
     {
@@ -156,11 +278,8 @@ public partial class CoordinatorJobs
     private async IAsyncEnumerable<JobDescription> ListInOrderAsync(
         string prefix, bool abandoned, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        if (ResourceName.PrefixProblem(prefix) is { } problem)
-            throw new ArgumentException(problem, nameof(prefix));
         prefix ??= "";
-        int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
-        IEnumerable<int> those = GroupRoutingKey.OfPrefix(prefix).In(groups) is { } one ? [one] : Enumerable.Range(0, groups);
+        IEnumerable<int> those = await GroupsOfAsync(prefix, cancellationToken).ConfigureAwait(false);
         IAsyncEnumerable<JobDescription>[] listings = [.. those.Select(group => ListInAsync(group, prefix, abandoned, cancellationToken))];
         await foreach (JobDescription job in OrderedListingMerger.InOrderAsync(listings, listed => listed.Name, cancellationToken).ConfigureAwait(false))
             yield return job;

@@ -57,6 +57,9 @@ public sealed record JobDescription
     /// </summary>
     public TimeSpan? LastSuccessAgo { get; init; }
 
+    /// <summary>Gets the number of failures that <see cref="CoordinatorJobs.ListFailuresAsync"/> lists.</summary>
+    public int UnresolvedFailures { get; init; }
+
     internal static JobDescription Of(JobInfo info) => new()
     {
         Name = info.Name,
@@ -71,6 +74,7 @@ public sealed record JobDescription
         Instances = [.. info.Instances],
         InstanceCount = info.InstanceCount,
         LastSuccessAgo = info.LastSuccessUs < 0 ? null : TimeSpan.FromMicroseconds(info.LastSuccessUs),
+        UnresolvedFailures = info.UnresolvedFailures,
     };
 }
 
@@ -108,6 +112,9 @@ public sealed record JobRunDescription
     /// <summary>Gets a value indicating whether the run was requested manually instead of by the schedule.</summary>
     public bool IsAskedFor { get; init; }
 
+    /// <summary>Gets a value indicating whether the run is still in progress after a request to stop it.</summary>
+    public bool IsStopRequested { get; init; }
+
     internal static JobRunDescription Of(JobRunInfo run, bool isOver) => new()
     {
         ScheduledFor = DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs),
@@ -119,6 +126,7 @@ public sealed record JobRunDescription
         Duration = TimeSpan.FromMicroseconds(isOver ? run.TookUs : run.StartedAgoUs),
         Message = run.Message,
         IsAskedFor = run.AskedFor,
+        IsStopRequested = run.StopRequested,
     };
 }
 

@@ -36,7 +36,7 @@ public class JobRun : HoldingHandle
     /// <summary>
     /// Gets the attempt number, starting at 1. The number is greater than 1 if an earlier attempt failed, or if the
     /// application instance stopped or crashed during an earlier attempt. A rerun continues the count if the job's
-    /// history still contains an earlier attempt.
+    /// past runs or failures still contain an earlier attempt.
     /// </summary>
     public virtual int Attempt { get; } = 1;
 

@@ -577,6 +577,21 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     }
 
     [Fact]
+    public async Task A_stop_terminates_the_command_of_a_crontab_job_without_a_retry()
+    {
+        using Process running = Program.Start("job", "run", "stock/endless", "--schedule", "@daily", "--retries", "3", "--", "sleep", "600");
+        while (!running.HasExited && (await group.Client.Jobs.GetAsync("stock/endless"))?.Run is null)
+            await Task.Delay(20);
+
+        Assert.Equal(0, await Program.RunHereAsync("job", "stop", "stock/endless"));
+
+        await running.WaitForExitAsync();
+        JobDescription job = (await group.Client.Jobs.GetAsync("stock/endless"))!;
+        Assert.Equal((128 + 15, JobRunOutcome.Stopped, null, 0), (running.ExitCode, job.Runs.Single().Outcome, job.Pending, job.UnresolvedFailures));
+        Assert.Equal(1, await Program.RunHereAsync("job", "stop", "stock/endless"));
+    }
+
+    [Fact]
     public void A_time_limit_that_passes_after_the_command_has_exited_does_not_cancel_coordctl()
     {
         using StopSignalHandler signals = new();

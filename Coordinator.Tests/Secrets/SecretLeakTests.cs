@@ -184,6 +184,9 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
         await UntilAsync(async () => app.HasLoadedSecret && await app.Jobs.GetAsync(Key) is not null);
         await app.Jobs.RunNowAsync(Key);
         await UntilAsync(async () => (await app.Jobs.GetAsync(Key))!.Runs.Any(run => run.Message.Contains("Cannot log in", StringComparison.Ordinal)));
+        string stackTrace = (await app.Jobs.ListFailuresAsync(Key).FirstAsync()).StackTrace;
+        Assert.Contains("Cannot log in", stackTrace, StringComparison.Ordinal);
+        Search("stack trace of a job", stackTrace);
         // The instance reports itself in the background.
         await UntilAsync(async () =>
         {

@@ -71,7 +71,7 @@ internal sealed class AccessCaseGenerator(Random random)
         return command;
     }
 
-    public Query Query(AccessFixture things, Identity who) => random.Next(25) switch
+    public Query Query(AccessFixture things, Identity who) => random.Next(26) switch
     {
         0 => new Query { GetSession = new GetSession { SessionId = Session(things, who) } },
         1 => new Query { GetWait = new GetWait { SessionId = Session(things, who), RequestId = AccessFixture.WaitingRequest } },
@@ -97,6 +97,7 @@ internal sealed class AccessCaseGenerator(Random random)
         21 => new Query { GetSummary = new GetSummary() },
         22 => new Query { ListConfigHistory = new ListConfigHistory { Prefix = Prefix() } },
         23 => new Query { InspectSecrets = new InspectSecrets() },
+        24 => new Query { ListJobFailures = random.Next(2) == 0 ? new() { Name = Name() } : new() { Prefix = Prefix() } },
         _ => new Query { CheckAccess = new CheckAccess { Permission = Pick(Enum.GetValues<Permission>()), Kind = Pick(Kinds), Prefix = Prefix() } },
     };
 

@@ -92,9 +92,10 @@ internal sealed class JobGroup(StateGroup group)
     }
 
     public ApplyResult End(
-        long session, RunOutcome outcome, long? retryAfter = null, string message = "", string job = Job, long stamp = 0, long took = 0)
+        long session, RunOutcome outcome, long? retryAfter = null, string message = "", string job = Job, long stamp = 0, long took = 0,
+        string type = "", string trace = "")
     {
-        var result = new RunResult { Outcome = outcome, Message = message, AsOfUnixMs = NowMs, TookUs = took };
+        var result = new RunResult { Outcome = outcome, Message = message, AsOfUnixMs = NowMs, TookUs = took, ExceptionType = type, StackTrace = trace };
         if (retryAfter is { } afterUs)
             result.RetryAfterUs = afterUs;
         return Log.Apply(new Command { SessionId = session, ReleaseLock = new ReleaseLock { Name = job, Result = result } }, stamp);
@@ -112,6 +113,24 @@ internal sealed class JobGroup(StateGroup group)
 
     public ApplyResult Rerun(long due) =>
         Log.Apply(new Command { ChangeJob = new ChangeJob { Name = Job, Change = JobChange.Rerun, DueUnixMs = due, AsOfUnixMs = NowMs } });
+
+    public ApplyResult Stop(long token = 0) =>
+        Log.Apply(new Command { ChangeJob = new ChangeJob { Name = Job, Change = JobChange.StopRun, Token = token, AsOfUnixMs = NowMs } });
+
+    public ApplyResult Dismiss(long due) =>
+        Log.Apply(new Command { ChangeJob = new ChangeJob { Name = Job, Change = JobChange.DismissFailure, DueUnixMs = due, AsOfUnixMs = NowMs } });
+
+    /// <summary>Starts the run that is due at the given time, and reports that it failed.</summary>
+    public void Fail(long session, long due, string job = Job, string trace = "")
+    {
+        NowMs = Math.Max(NowMs, due);
+        Assert.Equal(ErrorCode.Ok, Start(session, due, job: job).Result.Error);
+        Assert.Equal(ErrorCode.Ok, End(session, RunOutcome.Failed, message: "no printer", job: job, type: "System.IO.IOException", trace: trace).Result.Error);
+    }
+
+    /// <summary>Returns a job's unresolved failures, newest first.</summary>
+    public IList<JobFailureInfo> Failures(string job = Job) =>
+        Log.State.Query(new Query { ListJobFailures = new ListJobFailures { Name = job } }).JobFailures;
 
     /// <summary>Returns the job, or <see langword="null"/> if it does not exist.</summary>
     public JobInfo? Info(string job = Job, int runs = 100)

@@ -30,7 +30,7 @@ public sealed class JobPropertyTests
         [
             "PutJob Ok", "PutJob ScheduleReplaced", "AcquireLock Ok", "AcquireLock JobNotFound", "AcquireLock JobPaused", "AcquireLock RunNotDue",
             "AcquireLock RunAlreadyStarted", "AcquireLock ScheduleReplaced", "AcquireLock LockNotAcquired", "ChangeJob Ok", "ChangeJob JobInUse",
-            "ChangeJob JobNotFound", "PutJob InvalidRequest", "attempt 3",
+            "ChangeJob JobNotFound", "PutJob InvalidRequest", "attempt 3", "failure", "stop", "ChangeJob InvalidRequest",
         ];
         Assert.Empty(all.Except(_seen));
     }
@@ -38,7 +38,7 @@ public sealed class JobPropertyTests
     private void Run(int seed)
     {
         var random = new Random(seed);
-        int level = random.Next(4) == 0 ? FeatureLevels.Jobs - 1 : FeatureLevels.Known;
+        int level = random.GetItems([FeatureLevels.Jobs - 1, FeatureLevels.JobFailures - 1, FeatureLevels.Known, FeatureLevels.Known], 1)[0];
         var group = new StateGroup(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new(1), featureLevel: level));
         var model = new JobsReferenceModel((name, token) => group.Lock(name)?.Holders.Any(holder => holder.Token == token) == true);
         List<long> sessions = [];
@@ -50,6 +50,7 @@ public sealed class JobPropertyTests
             Command command = Draw(random, group, sessions, nowMs);
             long stamp = random.Next(3) == 0 ? 0 : group.State.LogTimeUs + (random.Next(20) == 0 ? 30 : random.Next(3)) * StateGroup.Second;
             bool knowsJobs = group.State.FeatureLevel >= FeatureLevels.Jobs;
+            model.Level = group.State.FeatureLevel;
             StateGroup? other = random.Next(5) == 0 ? group.Copy() : null;
             ApplyResult result = group.Apply(command, stamp);
 
@@ -70,6 +71,10 @@ public sealed class JobPropertyTests
             Assert.True(wrong is null, $"seed {seed}, step {i}: {wrong}");
             if (model.All.Any(job => job.Run?.Attempt == 3))
                 _seen.Add("attempt 3");
+            if (model.All.Any(job => job.Failures.Count > 1))
+                _seen.Add("failure");
+            if (model.All.Any(job => job.Run is { IsStopRequested: true }))
+                _seen.Add("stop");
         }
         foreach (long session in sessions)
             group.End(session);
@@ -103,7 +108,11 @@ public sealed class JobPropertyTests
                 break;
             case 3:
                 command.ChangeJob = new ChangeJob { Name = job, Change = Changes[random.Next(Changes.Length)], AsOfUnixMs = nowMs };
+                command.ChangeJob.DueUnixMs = group.State.Jobs.Failures.Of(job) is [var oldest, ..] ? oldest.DueMs : nowMs;
+                command.ChangeJob.Token = random.Next(3) == 0 ? group.LastIndex : 0;
                 break;
+            case 10 when random.Next(4) == 0:
+                return new Command { RequestRelease = new RequestRelease { Name = job } };
             case 4 or 5 or 6 or 7:
                 command.AcquireLock = Claim(random, group, job, nowMs);
                 break;
@@ -145,6 +154,8 @@ public sealed class JobPropertyTests
         if (random.Next(5) == 0)
             return release;
         release.Result = new RunResult { Outcome = Outcomes[random.Next(Outcomes.Length)], AsOfUnixMs = nowMs };
+        if (release.Result.Outcome == RunOutcome.Failed)
+            (release.Result.ExceptionType, release.Result.StackTrace) = ("System.IOException", "System.IOException: Full.\n   at Job.RunAsync()");
         if (release.Result.Outcome is RunOutcome.Failed or RunOutcome.Stopped && random.Next(3) > 0)
             release.Result.RetryAfterUs = random.Next(5) * StateGroup.Second;
         return release;

@@ -58,8 +58,8 @@ internal sealed class ReferencePermissions(AccessPolicy asked, AccessFixture thi
         { ForceRelease: { } force } => _policy.Allows(who, Permission.Force, force.Kind, force.Name),
         { SetSemaphoreLimit: { } set } => _policy.Allows(who, Permission.Force, AccessKind.Semaphore, set.Name),
         { PutJob: { } put } => CanHold(who, HoldingKind.Lock, put.Name),
-        { ChangeJob: { } change } =>
-            _policy.Allows(who, change.Change is JobChange.RunNow or JobChange.Rerun ? Permission.Hold : Permission.Force, AccessKind.Lock, change.Name),
+        { ChangeJob: { } change } => _policy.Allows(
+            who, change.Change is JobChange.RunNow or JobChange.Rerun or JobChange.StopRun ? Permission.Hold : Permission.Force, AccessKind.Lock, change.Name),
         { CompactConfig: not null } or { PutAccessPolicy: not null } or { CreateAccessToken: not null } or { EndAccessToken: not null }
             or { EndHoldBack: not null } =>
             _policy.AllowsAny(who, Permission.Administer),
@@ -75,6 +75,7 @@ internal sealed class ReferencePermissions(AccessPolicy asked, AccessFixture thi
         { ListConfig: { } list } => CanRead(who, list.Prefix),
         { GetLock: { } get } => _policy.Allows(who, Permission.Observe, get.Kind, get.Name),
         { ListLocks: { } list } => _policy.Allows(who, Permission.Observe, list.Kind, list.Prefix),
+        { ListJobFailures: { } list } => _policy.Allows(who, Permission.Observe, AccessKind.Lock, list.Name.Length > 0 ? list.Name : list.Prefix),
         { ListJobs: { Name.Length: > 0 } list } => _policy.Allows(who, Permission.Observe, AccessKind.Lock, list.Name),
         { ListJobs: { } list } => _policy.Allows(who, Permission.Observe, AccessKind.Lock, list.Prefix),
         { FindKeys: { } find } => CanRead(who, find.Prefix),

@@ -281,7 +281,8 @@ public sealed class SnapshotTests
         jobs.End(b, RunOutcome.Succeeded);
         jobs.Run(b, 2_000_001, again: true);
         jobs.Start(a, 2_000_000, job: "tried");
-        jobs.End(a, RunOutcome.Failed, retryAfter: 20 * StateGroup.Second, message: "why", job: "tried");
+        jobs.End(a, RunOutcome.Failed, retryAfter: 20 * StateGroup.Second, message: "why", job: "tried", type: "Oops", trace: "at\nJob");
+        jobs.Stop();
         jobs.Change(JobChange.Pause, "tried");
         group.Advance(group.State.LogTimeUs + StateGroup.Second);
         Assert.False(group.State.HasSession(dying));

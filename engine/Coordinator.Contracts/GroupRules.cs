@@ -142,9 +142,9 @@ public static class GroupRules
         Query.QueryOneofCase.FindRevision => [Named.Prefix(query.FindRevision.Prefix)],
         Query.QueryOneofCase.ListConfigHistory =>
             [query.ListConfigHistory.IsKey ? Named.One(query.ListConfigHistory.Prefix) : Named.Prefix(query.ListConfigHistory.Prefix)],
-        Query.QueryOneofCase.ListPastHoldings =>
-            query.ListPastHoldings.Name.Length > 0 ? [Named.One(query.ListPastHoldings.Name)] : [Named.Prefix(query.ListPastHoldings.Prefix)],
-        Query.QueryOneofCase.ListJobs => query.ListJobs.Name.Length > 0 ? [Named.One(query.ListJobs.Name)] : [Named.Prefix(query.ListJobs.Prefix)],
+        Query.QueryOneofCase.ListPastHoldings => [Named.OneOrPrefix(query.ListPastHoldings.Name, query.ListPastHoldings.Prefix)],
+        Query.QueryOneofCase.ListJobs => [Named.OneOrPrefix(query.ListJobs.Name, query.ListJobs.Prefix)],
+        Query.QueryOneofCase.ListJobFailures => [Named.OneOrPrefix(query.ListJobFailures.Name, query.ListJobFailures.Prefix)],
         _ => [],
     };
 
@@ -168,6 +168,8 @@ public static class GroupRules
         /// group and applies only to the names in that group.
         /// </summary>
         public static Named Prefix(string prefix) => new(prefix, IsPrefix: true, HasToBeWhole: false);
+
+        public static Named OneOrPrefix(string name, string prefix) => name.Length > 0 ? One(name) : Prefix(prefix);
 
         public static Named WholePrefix(string prefix) => new(prefix, IsPrefix: true, HasToBeWhole: true);
     }

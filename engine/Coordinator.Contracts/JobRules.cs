@@ -13,6 +13,12 @@ public static class JobRules
     /// <summary>The maximum length of a failed run's message, in UTF-8 bytes.</summary>
     public const int MessageBytesMax = 256;
 
+    /// <summary>The maximum length of a failed run's stack trace, in UTF-8 bytes.</summary>
+    public const int MaxStackTraceBytes = 4096;
+
+    /// <summary>The number of unresolved failures that a job retains.</summary>
+    public const int RetainedFailures = 50;
+
     private const int MaxReportedRanges = 20;
 
     private static readonly long RetryMaxUs = Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond;
@@ -25,7 +31,19 @@ public static class JobRules
     internal static (ErrorCode, string)? Check(ChangeJob change) =>
         change.Change == JobChange.None || !Enum.IsDefined(change.Change)
             ? Invalid("The job change is missing or is not supported by this version.")
-            : CheckRerun(change) ?? CheckTime(change.AsOfUnixMs) ?? CheckName(change.Name);
+            : change is { Change: JobChange.StopRun, Token: < 0 } ? Invalid($"{change.Token} is not a valid fencing token.")
+            : CheckDueTime(change) ?? CheckTime(change.AsOfUnixMs) ?? CheckName(change.Name);
+
+    /// <summary>Returns the permission on the job's lock that a change requires.</summary>
+    public static Permission PermissionFor(JobChange change) =>
+        change is JobChange.RunNow or JobChange.Rerun or JobChange.StopRun ? Permission.Hold : Permission.Force;
+
+    /// <summary>Returns why a run's message or exception type is invalid, or <see langword="null"/>.</summary>
+    public static string? MessageProblem(string? text) => SizeProblem(text, MessageBytesMax) ?? ResourceName.LabelProblem(text);
+
+    /// <summary>Returns why a stack trace is invalid, or <see langword="null"/>.</summary>
+    public static string? StackTraceProblem(string? text) => SizeProblem(text, MaxStackTraceBytes)
+        ?? ResourceName.CharacterProblem((text ?? "").Replace('\n', ' ').Replace('\r', ' ').Replace('\t', ' '));
 
     /// <summary>
     /// Validates an acquire request that starts a job run. The request must be for a single lock and must not wait,
@@ -54,10 +72,12 @@ public static class JobRules
             return Invalid($"A resource of kind {release.Kind} cannot be released with a job run result.");
         if (!Enum.IsDefined(result.Outcome))
             return Invalid("The outcome of the run is not supported by this version.");
-        if (System.Text.Encoding.UTF8.GetByteCount(result.Message) > MessageBytesMax)
-            return Invalid($"The run's message is longer than {MessageBytesMax} UTF-8 bytes.");
-        if (ResourceName.LabelProblem(result.Message) is { } problem)
+        if (MessageProblem(result.Message) is { } problem)
             return Invalid($"Invalid message: {problem}");
+        if (MessageProblem(result.ExceptionType) is { } typeProblem)
+            return Invalid($"Invalid exception type: {typeProblem}");
+        if (StackTraceProblem(result.StackTrace) is { } traceProblem)
+            return Invalid($"Invalid stack trace: {traceProblem}");
         if (result.HasRetryAfterUs && result.Outcome is not (RunOutcome.Failed or RunOutcome.Stopped))
             return Invalid("Only a failed or stopped run can be retried.");
         return result.RetryAfterUs < 0 || result.RetryAfterUs > RetryMaxUs
@@ -71,6 +91,8 @@ public static class JobRules
             return null;
         if (report.Skipped.Count > MaxReportedRanges)
             return Invalid($"A report can contain at most {MaxReportedRanges} ranges of skipped runs, but contains {report.Skipped.Count}.");
+        if (report.LostDueUnixMs.Count > RetainedFailures)
+            return Invalid($"A report can contain at most {RetainedFailures} lost runs, but contains {report.LostDueUnixMs.Count}.");
         long previousMs = report.AfterUnixMs;
         foreach (SkippedRuns range in report.Skipped)
         {
@@ -85,10 +107,13 @@ public static class JobRules
         return CheckTime(report.AfterUnixMs) ?? CheckTime(previousMs) ?? CheckTime(report.QueuedDueUnixMs);
     }
 
-    private static (ErrorCode, string)? CheckRerun(ChangeJob change) =>
-        change.Change != JobChange.Rerun ? null
-        : change.DueUnixMs == 0 ? Invalid("A rerun must specify its due time.")
+    private static (ErrorCode, string)? CheckDueTime(ChangeJob change) =>
+        change.Change is not (JobChange.Rerun or JobChange.DismissFailure) ? null
+        : change.DueUnixMs == 0 ? Invalid($"A {(change.Change == JobChange.Rerun ? "rerun" : "dismissal")} must specify its due time.")
         : CheckTime(change.DueUnixMs);
+
+    private static string? SizeProblem(string? text, int maxBytes) =>
+        System.Text.Encoding.UTF8.GetByteCount(text ?? "") > maxBytes ? $"The text is longer than {maxBytes} UTF-8 bytes." : null;
 
     private static (ErrorCode, string)? CheckTime(long unixMs) => unixMs is < 0 or > AccessRules.UnixMsMax
         ? Invalid($"{unixMs} is not a Unix time between the years 1970 and 9999.")

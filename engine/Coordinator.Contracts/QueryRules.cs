@@ -48,6 +48,7 @@ public static class QueryRules
             ? (ErrorCode.InvalidRequest, $"Invalid identity in the page cursor: {problem}")
             : CheckPage("", "", query.ListQuotas.Limit),
         Query.QueryOneofCase.ListJobs => CheckJobs(query.ListJobs),
+        Query.QueryOneofCase.ListJobFailures => CheckJobFailures(query.ListJobFailures),
         _ => (ErrorCode.InvalidRequest, "The query is empty or is not supported by this version."),
     };
 
@@ -83,10 +84,14 @@ public static class QueryRules
 
     private static (ErrorCode, string)? CheckPastHoldings(ListPastHoldings list) =>
         LockCommandRules.CheckKind(list.Kind) ?? CheckNumber(list.BeforeNumber) ?? CheckTimes(list.FromUnixMs, list.ToUnixMs)
-        ?? CheckPage(list.Prefix, "", list.Limit)
-        ?? (list.Name.Length == 0 ? null
-            : list.Prefix.Length > 0 ? (ErrorCode.InvalidRequest, "Specify either a name or a prefix, but not both.")
-            : CheckName(list.Name));
+        ?? CheckPage(list.Prefix, "", list.Limit) ?? CheckNameOrPrefix(list.Name, list.Prefix);
+
+    private static (ErrorCode, string)? CheckJobFailures(ListJobFailures list) =>
+        CheckNumber(list.BeforeNumber) ?? CheckPage(list.Prefix, "", list.Limit) ?? CheckNameOrPrefix(list.Name, list.Prefix);
+
+    private static (ErrorCode, string)? CheckNameOrPrefix(string name, string prefix) => name.Length == 0 ? null
+        : prefix.Length > 0 ? (ErrorCode.InvalidRequest, "Specify either a name or a prefix, but not both.")
+        : CheckName(name);
 
     private static (ErrorCode, string)? CheckWait(GetWait wait) =>
         wait.SessionId <= 0 || wait.RequestId < 0 || wait.EntryIndex < 0 || (wait.RequestId == 0) == (wait.EntryIndex == 0)

@@ -51,7 +51,7 @@ public static class ResourceName
         return CharacterProblem(label);
     }
 
-    private static string? CharacterProblem(string text)
+    internal static string? CharacterProblem(string text)
     {
         // A takeover checks tens of thousands of names before the runtime has optimized this code. The framework's
         // searches are precompiled.

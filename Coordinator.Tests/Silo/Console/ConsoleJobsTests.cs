@@ -130,11 +130,83 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         _group.UnixMs = _now.ToUnixTimeMilliseconds();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/billing%2Fnightly"));
 
-        await DoAsync(page, "Rerun…", "Rerun job");
+        await Button(page.GetByRole(AriaRole.Table, new() { Name = "Recent runs" }), "Rerun…").ClickAsync();
+        await Button(page, "Rerun job").ClickAsync();
 
         await Expect(page.Locator(".facts")).ToContainTextAsync("rerun of");
         JobInfo job = _jobs.Info(Billing)!;
         Assert.Equal((job.Runs[0].DueUnixMs, 2), (job.Pending.DueUnixMs, job.Pending.Attempt));
+    }
+
+    [ChromiumFact]
+    public async Task Last_nights_failure_is_found_among_100_successes_read_and_rerun()
+    {
+        const string Trace = "System.IO.IOException: <b>no printer</b>\n   at Shop.Billing.PrintAsync() in Billing.cs:line 42";
+        Schedule(Billing, "*/5 * * * *", TimeSpan.FromMinutes(5));
+        long night = _now.AddHours(-9).ToUnixTimeMilliseconds();
+        _jobs.Fail(_instance, night, Billing, Trace);
+        for (int i = 1; i <= 100; i++)
+            Succeed(night + (i * 300_000));
+        _group.UnixMs = _now.ToUnixTimeMilliseconds();
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
+        await Expect(page.GetByRole(AriaRole.Img, new() { Name = "Last 20 runs: 20 succeeded" })).ToBeVisibleAsync();
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "1 unresolved failure" }).ClickAsync();
+        ILocator row = page.GetByRole(AriaRole.Table, new() { Name = "Unresolved failures" }).Locator("tbody tr");
+        await Expect(row).ToContainTextAsync("9 h ");
+        await row.GetByText("Stack trace").ClickAsync();
+        await Expect(row.Locator("pre")).ToBeVisibleAsync();
+        await Expect(row.Locator("pre")).ToHaveTextAsync(Trace);
+        await DoAsync(page, "Rerun…", "Rerun failure");
+        await Expect(row).ToContainTextAsync("retrying");
+
+        Assert.Equal((night, 2), (_jobs.Info(Billing)!.Pending.DueUnixMs, _jobs.Info(Billing)!.Pending.Attempt));
+        await page.GotoAsync("about:blank");
+        Succeed(night);
+        await page.GotoAsync(new Uri(_silo.Address, "#/failures").AbsoluteUri);
+        await Expect(page.Locator(".empty")).ToHaveTextAsync("There are no unresolved failures.");
+
+        void Succeed(long due)
+        {
+            _jobs.NowMs = Math.Max(_jobs.NowMs, due);
+            Assert.Equal(ErrorCode.Ok, _jobs.Start(_instance, due, job: Billing).Result.Error);
+            _jobs.End(_instance, RunOutcome.Succeeded, job: Billing);
+        }
+    }
+
+    [ChromiumFact]
+    public async Task Selected_failures_are_dismissed_and_all_others_are_rerun_beyond_the_first_page()
+    {
+        string[] tenants = ["billing/a", "billing/b"];
+        long night = _now.AddHours(-9).ToUnixTimeMilliseconds();
+        Array.ForEach(tenants, job => Schedule(job, "1m", TimeSpan.FromMinutes(1)));
+        for (int i = 0; i < 60; i++)
+            _jobs.Fail(_instance, night + (i * 60_000), tenants[i % 2]);
+        _group.UnixMs = _now.ToUnixTimeMilliseconds();
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/failures"));
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(50);
+
+        await page.GetByRole(AriaRole.Checkbox).Nth(0).CheckAsync();
+        await page.GetByRole(AriaRole.Checkbox).Nth(1).CheckAsync();
+        await DoAsync(page, "Dismiss selected…", "Dismiss failures");
+        await DoAsync(page, "Rerun all…", "Rerun failures");
+
+        Assert.All(tenants.Select(name => _jobs.Info(name)!), job => Assert.Equal(
+            Enumerable.Range(0, 29).Select(i => job.Pending.DueUnixMs + (i * 120_000)), job.AlsoPending.Prepend(job.Pending).Select(run => run.DueUnixMs)));
+    }
+
+    [ChromiumFact]
+    public async Task The_first_run_of_a_manual_job_is_described_correctly_and_can_be_stopped()
+    {
+        Schedule(Billing, "@manual", next: null);
+        Start(Billing, hoursAgo: 1);
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/billing%2Fnightly"));
+        await Expect(page.Locator(".facts")).ToContainTextAsync("on request");
+        await Expect(page.Locator(".empty")).ToHaveTextAsync("The first run is in progress.");
+
+        await DoAsync(page, "Stop run…", "Stop run");
+
+        await Expect(page.Locator(".facts")).ToContainTextAsync("stop requested");
     }
 
     [ChromiumFact]
@@ -163,6 +235,8 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
 
     private static ILocator Button(IPage page, string name) => page.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });
 
+    private static ILocator Button(ILocator within, string name) => within.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });
+
     private static async Task DoAsync(IPage page, string button, string confirm)
     {
         await Button(page, button).ClickAsync();
@@ -170,13 +244,13 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
     }
 
-    private void Schedule(string job, string schedule, TimeSpan next)
+    private void Schedule(string job, string schedule, TimeSpan? next)
     {
         ApplyResult put = _group.Log.Apply(new Command
         {
             SessionId = _instance,
             Identity = new Identity { Name = "operator", Operator = true },
-            PutJob = new PutJob { Name = job, Schedule = schedule, NextDueUnixMs = (_now + next).ToUnixTimeMilliseconds(), AsOfUnixMs = 1 },
+            PutJob = new PutJob { Name = job, Schedule = schedule, NextDueUnixMs = (_now + next)?.ToUnixTimeMilliseconds() ?? 0, AsOfUnixMs = 1 },
         });
         Assert.Equal(ErrorCode.Ok, put.Result.Error);
     }

@@ -89,6 +89,26 @@ public sealed class HttpJobTests : IAsyncLifetime
         Assert.Equal("2026-12-21T02:00:00+00:00", Assert.Single(job.GetProperty("alsoPending").EnumerateArray()).GetProperty("dueAt").GetString());
     }
 
+    [Fact]
+    public async Task A_run_is_stopped_and_its_failure_is_listed_and_dismissed()
+    {
+        const string Due = """ "dueAt":"2026-12-22T01:00:00Z" """;
+        long version = (await PostAsync("schedule", """ "schedule":"@hourly","firstDueAt":"2026-12-22T01:00:00Z" """))
+            .GetProperty("scheduleVersion").GetInt64();
+        long token = (await PostAsync("start", $""" "scheduleVersion":{version},{Due} """)).GetProperty("token").GetInt64();
+
+        Assert.False((await PostAsync("stop", $""" "token":{token + 1} """)).GetProperty("requested").GetBoolean());
+        Assert.True((await _silo.SendAsync("POST", $"{Job}/stop")).Json.GetProperty("requested").GetBoolean());
+        Assert.True((await GetAsync()).GetProperty("run").GetProperty("stopRequested").GetBoolean());
+        await PostAsync("end", """ "outcome":"failed","exceptionType":"OSError","stackTrace":"Traceback:\n\tprint()" """);
+
+        JsonElement failure = Assert.Single((await _silo.SendAsync("GET", "/v1/job-failures")).Json.GetProperty("failures").EnumerateArray());
+        Assert.Equal(("OSError", "Traceback:\n\tprint()"), (failure.GetProperty("exceptionType").GetString(), failure.GetProperty("stackTrace").GetString()));
+        Assert.Equal(1, (await _silo.SendAsync("GET", "/v1/summary")).Json.GetProperty("unresolvedJobFailures").GetInt32());
+        Assert.True((await PostAsync("dismiss", Due)).GetProperty("dismissed").GetBoolean());
+        Assert.False((await PostAsync("dismiss", Due)).GetProperty("dismissed").GetBoolean());
+    }
+
     private async Task<JsonElement> GetAsync() => (await _silo.SendAsync("GET", Job)).Json;
 
     private async Task<JsonElement> PostAsync(string verb, string fields)

@@ -68,6 +68,7 @@ public sealed class WireBadInputTests : IAsyncLifetime
         new() { CheckAccess = new CheckAccess { Permission = (Permission)99 } },
         new() { ListAudit = new ListAudit { Limit = -1 } },
         new() { ListQuotas = new ListQuotas { Limit = -1 } },
+        new() { ListJobFailures = new ListJobFailures { BeforeNumber = -1 } },
         new() { ListJobs = new ListJobs { Name = "a", Prefix = "a" } },
     ];
 

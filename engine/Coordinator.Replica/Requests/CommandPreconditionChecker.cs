@@ -31,6 +31,8 @@ internal sealed class CommandPreconditionChecker(ReplicaContext replica, Command
             Command.OperationOneofCase.AcquireLock when command.AcquireLock.Run is not null => "A lock for a job run",
             Command.OperationOneofCase.AcquireLock => needed == FeatureLevels.LeastHolds ? "A lock with a minimum hold time" : "An upgradeable lock",
             Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.Rerun => "A rerun of a job",
+            Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.StopRun => "Stopping a job run",
+            Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.DismissFailure => "Dismissing a job failure",
             Command.OperationOneofCase.Transaction => $"A rollout of more than {(Limits.TransactionOperationsMax / 2) - 1} settings",
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.GuardedReleases => "An access policy with the permission \"report\"",
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Jobs => "An access policy with a job quota",

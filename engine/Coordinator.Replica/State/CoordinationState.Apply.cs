@@ -69,6 +69,7 @@ public sealed partial class CoordinationState
             : Execute(command, context);
         Holdings.Serve(context);
         Config.CompactToLimits(LogTimeUs);
+        Jobs.Failures.Expire(LogTimeUs);
         if (result.WaitIndex != 0)
             result = FinalIfEnded(result, effects, before.WaitsEnded);
         if (result.Result.Error == ErrorCode.Compacted && command?.RollBackConfig is { } rollBack && ConfigCommands.DescribeLoss(rollBack) is { } loss)
@@ -412,8 +413,17 @@ public sealed partial class CoordinationState
             : Recorded(result, command, new AuditedChange("schedule-job", command.PutJob.Name, versionBefore, result.Token), context);
     }
 
-    private StoredCommandResult ChangeJob(Command command, in EntryApplyContext context) => Recorded(
-        Jobs.Change(command.ChangeJob, context), command, new AuditedChange(ActionOf(command.ChangeJob.Change), command.ChangeJob.Name), context);
+    private StoredCommandResult ChangeJob(Command command, in EntryApplyContext context)
+    {
+        ChangeJob change = command.ChangeJob;
+        StoredCommandResult result = Jobs.Change(change, context);
+        // A stop or a dismissal that found nothing has changed nothing, and is therefore not audited.
+        if (change.Change is JobChange.StopRun or JobChange.DismissFailure && result.Token == 0)
+            return result;
+        if (change.Change == JobChange.StopRun)
+            Holdings.RequestRelease(new RequestRelease { Name = change.Name, Token = result.Token }, context);
+        return Recorded(result, command, new AuditedChange(ActionOf(change.Change), change.Name), context);
+    }
 
     private static string ActionOf(JobChange change) => change switch
     {
@@ -421,6 +431,8 @@ public sealed partial class CoordinationState
         JobChange.Resume => "resume-job",
         JobChange.RunNow => "run-job",
         JobChange.Rerun => "rerun-job",
+        JobChange.StopRun => "stop-job-run",
+        JobChange.DismissFailure => "dismiss-job-failure",
         _ => "remove-job",
     };
 

@@ -144,7 +144,7 @@ public sealed partial class CoordinationState
     public long ConfigurationBytes => Config.Bytes;
 
     /// <summary>The approximate size of the state and its history. The value is not replicated.</summary>
-    public long Bytes => Config.Bytes + Config.History.Bytes + Config.Archive.Versions.Bytes + _size.Bytes;
+    public long Bytes => Config.Bytes + Config.History.Bytes + Config.Archive.Versions.Bytes + _size.Bytes + Jobs.Failures.Bytes;
 
     /// <summary>
     /// The log time of the next deadline, or <see cref="long.MaxValue"/> if there is none. Sessions, waits with a

@@ -113,6 +113,9 @@ public static class FeatureLevels
     /// <summary>The level from which a job records its skipped due times and the run that waits for a slot.</summary>
     internal const int JobDueTimeLedger = 13;
 
+    /// <summary>The level from which a group retains unresolved job failures, and a user can stop a run.</summary>
+    internal const int JobFailures = 14;
+
     /// <summary>
     /// The level from which the audit log records rollbacks and the steps of rollouts as actions, and describes the
     /// client of a change that has no session.
@@ -222,7 +225,7 @@ public static class FeatureLevels
         ArgumentNullException.ThrowIfNull(command);
         return command.AcquireLock is { AtLeastUs: > 0 } ? LeastHolds
             : command.AcquireLock is { Run: not null } ? Jobs
-            : command.ChangeJob is { Change: JobChange.Rerun } ? JobReruns
+            : command.ChangeJob is { } change ? Required(change.Change)
             : command.AcquireLock is { Upgradeable: true } ? UpgradeableLocks
             : command.PutJob is { Report: not null } ? JobDueTimeLedger
             : command.PutJob is { Unregister: true } ? JobUnregistration
@@ -256,6 +259,8 @@ public static class FeatureLevels
             command.PutJob?.Report = null;
             command.AcquireLock?.Run.Report = null;
         }
+        if (level < JobFailures && HasFailureDetails(command))
+            command = WithoutFailureDetails(command);
         if (command.CreateSession is { ProvisionalTtlUs: not 0 } && level < ProvisionalSessions)
         {
             command = command.Clone();
@@ -281,7 +286,7 @@ public static class FeatureLevels
         bool hasLaterField = (command.ReleaseLock is { Result: not null } && level < Jobs) || (command.AcquireLock is { } acquire
             && ((acquire.Kept && level < KeptLocks) || (acquire.Upgradeable && level < UpgradeableLocks)
                 || (acquire.AtLeastUs != 0 && level < LeastHolds) || (acquire.Run is not null && level < Jobs)));
-        bool isLaterChange = level < JobReruns && command.ChangeJob is { Change: JobChange.Rerun };
+        bool isLaterChange = command.ChangeJob is { } change && level < Required(change.Change);
         if (isKnown && !hasLaterField && !isIdentified && !hasLaterQuotas && !isLaterChange)
             return command;
         Command known = command.Clone();
@@ -323,6 +328,25 @@ public static class FeatureLevels
     /// <summary>Returns whether a command is a transaction of a size that only rollouts can have.</summary>
     internal static bool IsLargeTransaction(Command command) => command.Transaction is { } transaction
         && transaction.Compares.Count + transaction.Then.Count + transaction.Else.Count > Limits.TransactionOperationsMax;
+
+    private static int Required(JobChange change) => change switch
+    {
+        JobChange.Rerun => JobReruns,
+        JobChange.StopRun or JobChange.DismissFailure => JobFailures,
+        _ => Jobs,
+    };
+
+    private static bool HasFailureDetails(Command command) => command.ReleaseLock?.Result is { ExceptionType.Length: > 0 } or { StackTrace.Length: > 0 }
+        || (command.PutJob?.Report ?? command.AcquireLock?.Run?.Report) is { LostDueUnixMs.Count: > 0 };
+
+    private static Command WithoutFailureDetails(Command command)
+    {
+        Command known = command.Clone();
+        if (known.ReleaseLock?.Result is { } result)
+            result.ExceptionType = result.StackTrace = "";
+        (known.PutJob?.Report ?? known.AcquireLock?.Run?.Report)?.LostDueUnixMs.Clear();
+        return known;
+    }
 
     private static bool RestrictsReports(Command command) => command.PutAccessPolicy?.Policy is { } policy
         && policy.Roles.Any(role => role.Grants.Any(grant => grant.Labels.Count > 0 || grant.Permissions.Contains(Permission.Report)));

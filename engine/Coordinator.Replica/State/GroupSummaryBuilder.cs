@@ -96,6 +96,7 @@ internal sealed class GroupSummaryBuilder(CoordinationState state, Principal who
             BlockSortedMap<string, Job, OrdinalKeyComparer>.Cursor jobs = state.Jobs.ByName.From(prefix);
             while (jobs.MoveNext() && jobs.Key.StartsWith(prefix, StringComparison.Ordinal))
             {
+                _summary.UnresolvedJobFailures += state.Jobs.Failures.Of(jobs.Key).Count;
                 if (!jobs.Current.IsAbandoned)
                     Count(jobs.Current);
             }

@@ -50,6 +50,7 @@ internal static class StateQueries
                 or Query.QueryOneofCase.ListQuotas =>
                 WithCode(response, AccessQueries.Respond(state, query, nowUs, response)),
             Query.QueryOneofCase.ListJobs => WithCode(response, JobQueries.Respond(state, query.ListJobs, nowUs, response)),
+            Query.QueryOneofCase.ListJobFailures => WithCode(response, JobQueries.Respond(state, query.ListJobFailures, nowUs, response)),
             _ => throw new InvalidOperationException($"The unknown query {query.QueryCase} passed validation."),
         };
     }

@@ -12,6 +12,7 @@ import { moveInTable } from './parts/table.js';
 import { joined, note } from './parts/words.js';
 import { accessView } from './views/access.js';
 import { configView } from './views/config.js';
+import { failuresView } from './views/failures.js';
 import { findView } from './views/find.js';
 import { groupView } from './views/group.js';
 import { heldView } from './views/held.js';
@@ -39,6 +40,7 @@ const views = {
   sessions: parts => (parts.length > 1 ? sessionView : sessionsView),
   partitions: parts => (parts.length > 1 ? serviceView : partitionsView),
   jobs: parts => (parts.length > 1 ? jobView : jobsView),
+  failures: () => failuresView,
   config: () => configView,
   releases: () => rolloutsView,
   key: () => keyView,

@@ -1,12 +1,13 @@
 using System.CommandLine;
 using Coordinator.Client;
+using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Control;
 
-/// <summary>The commands that list, run, rerun, pause, resume and remove scheduled jobs.</summary>
+/// <summary>The commands that list, run, stop, pause, resume and remove scheduled jobs.</summary>
 internal static class JobCommands
 {
-    private const int MaxConcurrentChanges = 32;
+    public const int MaxConcurrentChanges = 32;
 
     private static readonly Argument<string> Name = new("name") { CompletionSources = { NameCompletionProvider.Jobs } };
 
@@ -35,12 +36,14 @@ internal static class JobCommands
         return jobs;
     }
 
-    public static Command Build(StopSignalHandler signals) => new("job", "Shows, runs, reruns, pauses, resumes or removes a scheduled job.")
+    public static Command Build(StopSignalHandler signals) => new("job", "Shows, runs, stops, pauses or removes a scheduled job, and lists failed runs.")
     {
         JobRunCommand.Build(signals),
         Show(),
         RunNow(),
         JobRerunCommand.Build(Name),
+        JobFailuresCommand.Build(),
+        Stop(),
         Change("pause", "Stops starting runs until the job is resumed. A run in progress continues.",
             _ => true, (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled)),
         Change("resume", "Resumes the job's schedule. Runs that were due during the pause are skipped.",
@@ -84,6 +87,26 @@ internal static class JobCommands
             return await client.Jobs.RunNowAsync(name, cancelled) ? ExitCode.Done : await ReportMissingAsync(client, parsed, cancelled);
         });
         return run;
+    }
+
+    private static Command Stop()
+    {
+        Command stop = new("stop", "Cancels the run that is in progress, without a retry. Exits with code 1 if the job is not running.") { Name, Partitions };
+        stop.SetAction(async (parsed, cancelled) =>
+        {
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            string name = parsed.GetRequiredValue(Name);
+            if (parsed.GetValue(Partitions))
+                return await ChangeAllAsync(client, parsed, job => job.Run is not null, (job, token) => client.Jobs.StopRunAsync(job, null, token), cancelled);
+            bool wasRunning = await client.Jobs.StopRunAsync(name, cancellationToken: cancelled);
+            if (!wasRunning && await client.Jobs.GetAsync(name, cancelled) is null)
+                return await ReportMissingAsync(client, parsed, cancelled);
+            await Console.Error.WriteLineAsync(wasRunning
+                ? $"coordctl: requested a stop of {name}. The run ends when its code observes the cancellation."
+                : $"coordctl: job {name} is not running.");
+            return wasRunning ? ExitCode.Done : ExitCode.No;
+        });
+        return stop;
     }
 
     private static Command Change(
@@ -146,10 +169,12 @@ internal static class JobCommands
             Console.WriteLine($"  waiting: attempt {pending.Attempt} for {HumanTimeFormat.Format(pending.ScheduledFor)}");
         if (job.Run is { } run)
         {
-            Console.WriteLine(
-                CommandOutputWriter.Printable($"  running on {run.Instance} for {CommandLineDurationFormat.Format(run.Duration)}, token {run.FencingToken}"));
+            Console.WriteLine(CommandOutputWriter.Printable($"  running on {run.Instance} for {CommandLineDurationFormat.Format(run.Duration)}, "
+                + $"token {run.FencingToken}{(run.IsStopRequested ? ", stop requested" : "")}"));
         }
         Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {CommandLineDurationFormat.Format(ago)} ago" : "  last success: never");
+        if (job.UnresolvedFailures > 0)
+            Console.WriteLine($"  unresolved failures: {job.UnresolvedFailures} (run \"coordctl job failures {job.Name}\")");
         if (job.InstanceCount > 0)
             Console.WriteLine(CommandOutputWriter.Printable($"  instances: {string.Join(", ", job.Instances)}"));
         if (job.Runs.Count > 0)
@@ -183,9 +208,10 @@ internal static class JobCommands
                 + $"{(pending.Wait > TimeSpan.Zero ? $" in {CommandLineDurationFormat.Format(pending.Wait)}" : "")}"
         : job.IsPaused ? "paused"
         : job.NextDue is { } next ? HumanTimeFormat.Format(next)
+        : job.Schedule == JobSchedule.Manual ? "on request"
         : "unknown";
 
-    private static string OutcomeOf(JobRunDescription run) => run.Outcome switch
+    public static string OutcomeOf(JobRunDescription run) => run.Outcome switch
     {
         JobRunOutcome.HandedOver => "handed over",
         var outcome => $"{outcome}".ToLowerInvariant(),

@@ -7,7 +7,7 @@ namespace Coordinator.Control;
 /// <summary>Runs one attempt of a job's command and determines the result to report to the cluster.</summary>
 /// <param name="isAgainIfLost">Whether another machine restarts the run if this machine dies or shuts down.</param>
 /// <param name="killDelay">
-/// The delay between sending SIGTERM to a command that exceeded its time limit and killing the command.
+/// The delay between sending SIGTERM to a command that must stop and killing the command.
 /// </param>
 internal sealed class JobProcessRunner(
     IReadOnlyList<string> command, StopSignalHandler signals,
@@ -23,14 +23,28 @@ internal sealed class JobProcessRunner(
         variables[JobRunCommand.ScheduledForVariable] = run.ScheduledFor.ToString("yyyy-MM-ddTHH:mm:sszzz", CultureInfo.InvariantCulture);
         variables[JobRunCommand.AttemptVariable] = run.Attempt.ToString(CultureInfo.InvariantCulture);
         using CancellationTokenSource over = new(), killed = CancellationTokenSource.CreateLinkedTokenSource(run.LostToken);
+        CancellationTokenRegistration requested = default;
         using CancellationTokenRegistration stop = over.Token.Register(() =>
         {
             signals.StopChild();
             killed.CancelAfter(killDelay);
         });
-        // The time limit starts with the process. An earlier SIGTERM would have no recipient.
-        int? code = await GuardedChildProcess.RunAsync(
-            command, variables, signals, started: () => over.CancelAfter(limit ?? Timeout.InfiniteTimeSpan), killed.Token);
+        // The time limit and a user's stop apply from the start of the process. An earlier SIGTERM would have no
+        // recipient.
+        void Started()
+        {
+            over.CancelAfter(limit ?? Timeout.InfiniteTimeSpan);
+            requested = run.ReleaseRequested.Register(over.Cancel);
+        }
+        int? code;
+        try
+        {
+            code = await GuardedChildProcess.RunAsync(command, variables, signals, started: Started, killed.Token);
+        }
+        finally
+        {
+            await requested.DisposeAsync();
+        }
         if (run.LostToken.IsCancellationRequested)
             await LockAndElectCommands.ReportLossAsync(whyLost);
         return code switch
@@ -38,6 +52,8 @@ internal sealed class JobProcessRunner(
             null => new CronAttemptResult(ExitCode.NotFound, null),
             _ when run.LostToken.IsCancellationRequested => new CronAttemptResult(ExitCode.Killed, new RunResult { Outcome = RunOutcome.Lost }),
             0 when !over.IsCancellationRequested => new CronAttemptResult(ExitCode.Done, new RunResult { Outcome = RunOutcome.Succeeded }),
+            _ when run.ReleaseRequested.IsCancellationRequested =>
+                new CronAttemptResult(FailureOf(code.Value), new RunResult { Outcome = RunOutcome.Stopped, Message = "stopped on request" }),
             // After an external signal, do not retry on this machine, even if the time limit was also reached.
             _ when signals.HasExternalSignal => new CronAttemptResult(FailureOf(code.Value), isAgainIfLost && !signals.IsTyped
                 ? new RunResult { Outcome = RunOutcome.HandedOver }

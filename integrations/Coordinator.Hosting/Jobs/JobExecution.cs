@@ -14,6 +14,8 @@ internal sealed class JobExecution(
     LocalJobState state, GrantedJobRun start, Func<IServiceProvider, ScheduledJob> create, IServiceScopeFactory scopes, TimeProvider time,
     ILogger log) : IDisposable
 {
+    private const string AfterStop = "The run will not be repeated because a stop was requested.";
+
     private readonly JobRun _run = start.Run;
     private readonly CancellationTokenSource _stop = new();
     private readonly long _began = time.GetTimestamp();
@@ -22,7 +24,9 @@ internal sealed class JobExecution(
     /// <summary>The job's options when the run started. A reload affects only later runs.</summary>
     private ScheduledJobOptions Options { get; } = state.Options;
 
-    private string AfterLoss => start.IsAgainIfLost ? "Another instance will restart the run." : state.AfterLastLoss;
+    private bool IsStopRequested => _run.ReleaseRequested.IsCancellationRequested;
+
+    private string AfterLoss => IsStopRequested ? AfterStop : start.IsAgainIfLost ? "Another instance will restart the run." : state.AfterLastLoss;
 
     public async Task RunAsync()
     {
@@ -129,6 +133,7 @@ internal sealed class JobExecution(
     private RunResult Fail(Exception fault, Activity? span)
     {
         RunResult failed = new() { Outcome = RunOutcome.Failed, Message = FailureSummaryFormatter.Of(fault, scopes, span) };
+        (failed.ExceptionType, failed.StackTrace) = StackTraceFormatter.Of(fault, text => FailureSummaryFormatter.Redact(text, scopes));
         bool isBlocked = FormerHolderErrorMarker.Find(fault) is not null;
         JobLog.Failed(log, FailureSummaryFormatter.Redact(fault, scopes),
             _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, _run.Attempt, PlanRetry(failed, isBlocked));
@@ -144,7 +149,7 @@ internal sealed class JobExecution(
 
     private RunResult HandleStop(StopReason reason)
     {
-        bool isHandedOver = reason is StopReason.Instance or StopReason.Disabled
+        bool isHandedOver = reason is StopReason.Instance or StopReason.Disabled && !IsStopRequested
             && (Options.OnStop == StoppedInstance.HandOver || Options.OnLostRun == LostRun.StartAgain);
         string why = reason switch
         {
@@ -153,7 +158,7 @@ internal sealed class JobExecution(
             StopReason.Instance => "The instance is stopping.",
             StopReason.Disabled when state.Partition is not null => "The partition was removed, or the job was disabled on this instance.",
             StopReason.Disabled => "The job was disabled on this instance.",
-            _ => $"A stop was requested: {_run.ReleaseReason}".TrimEnd(),
+            _ => string.IsNullOrEmpty(_run.ReleaseReason) ? "A stop was requested." : $"A stop was requested: {_run.ReleaseReason}",
         };
         RunResult stopped = new() { Outcome = isHandedOver ? RunOutcome.HandedOver : RunOutcome.Stopped };
         if (!isHandedOver)
@@ -171,6 +176,8 @@ internal sealed class JobExecution(
     /// <returns>A sentence for the log that says what happens next.</returns>
     private string PlanRetry(RunResult result, bool isBlocked = false)
     {
+        if (IsStopRequested)
+            return AfterStop;
         if (Options.RetryDelayAfter(start.Failures + 1, isBlocked) is not { } delay)
         {
             return Options.Retries == 0

@@ -40,6 +40,7 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
             && (command.RequestId == 0 || command.CancelWait is not null || _asked.Add((command.SessionId, command.RequestId)));
         Count(entry, isExecuted);
         string? wrong = _jobs.Follow(entry.Index, _ledger.LogTimeUs, isExecuted ? command : null, entry.Result, entry.SessionsEnded);
+        _jobs.Level = _ledger.Level;
         Require(wrong is null, () => wrong!);
         if (isExecuted && command!.AcquireLock?.Run is { } run && entry.Result.Outcome == Outcome.Granted)
         {

@@ -45,6 +45,9 @@ internal sealed class JobModel(string name)
     /// A retry or manually requested run that is waiting to be started, or <see langword="null"/> if there is none.
     /// </summary>
     public JobRunModel? Waiting { get; set; }
+
+    /// <summary>The unsuccessful runs that are neither repaired nor dismissed, oldest first.</summary>
+    public List<JobRunModel> Failures { get; } = [];
 }
 
 /// <summary>A job run in the reference model.</summary>
@@ -52,4 +55,5 @@ internal sealed class JobModel(string name)
 /// <param name="NotBeforeUs">The earliest start, in log time.</param>
 /// <param name="Losses">The number of consecutive attempts that ended without a result.</param>
 internal sealed record JobRunModel(long DueMs, int Attempt,
-    bool IsAskedFor, bool IsAgainIfLost = false, long Token = 0, long SessionId = 0, long NotBeforeUs = 0, int Losses = 0);
+    bool IsAskedFor, bool IsAgainIfLost = false, long Token = 0, long SessionId = 0, long NotBeforeUs = 0, int Losses = 0,
+    bool IsStopRequested = false);

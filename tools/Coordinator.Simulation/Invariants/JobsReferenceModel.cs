@@ -14,6 +14,7 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
 {
     private const long ReturnUs = 60_000_000;
     private const long MaxClockSkewMs = 60_000;
+    private const int RetainedFailures = 50;
 
     /// <summary>
     /// The delay before a job run is retried, indexed by the number of consecutive attempts that ended without a
@@ -24,6 +25,9 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
     private readonly SortedDictionary<string, JobModel> _jobs = new(StringComparer.Ordinal);
 
     public IEnumerable<JobModel> All => _jobs.Values;
+
+    /// <summary>The feature level at which the next entry is applied.</summary>
+    public int Level { get; set; }
 
     /// <summary>
     /// Applies a log entry to the model and checks its result. Pass a <see langword="null"/> command for a retried
@@ -45,6 +49,8 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
             { AcquireLock.Run: not null } => Start(command, result, index, logTimeUs),
             _ => null,
         };
+        if (command?.RequestRelease is { Kind: HoldingKind.Lock } request && _jobs.TryGetValue(request.Name, out JobModel? requested))
+            RequestStop(requested, request.Token);
         foreach (JobModel job in _jobs.Values.Where(job => job.Run is { } run && !isHeld(job.Name, run.Token)))
             EndRun(job, command, logTimeUs);
         foreach (EndedSession session in ended.Where(session => session.Reason != SessionEndReason.Expired))
@@ -68,12 +74,14 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
             bool isFollowed = _jobs.TryGetValue(job.Name, out JobModel? plain) && IsFollowed(plain, state.LogTimeUs);
             present.Add(string.Join(
                 ' ', job.Name, job.Schedule, job.Version, job.DueAfterMs, job.IsPaused, job.Run?.Token, job.Run?.Due.Attempt, job.Waiting?.Due.DueMs,
-                job.Waiting?.Due.Attempt, job.Waiting?.NotBeforeUs, string.Join(',', job.Followers.Keys), isFollowed == job.IsFollowed));
+                job.Waiting?.Due.Attempt, job.Waiting?.NotBeforeUs, string.Join(',', job.Followers.Keys), isFollowed == job.IsFollowed,
+                job.IsStopRequested, string.Join(',', state.Jobs.Failures.Of(job.Name).Select(failure => failure.Past.Run.Token))));
         }
         string there = string.Join('\n', present);
         string expected = string.Join('\n', _jobs.Values.Select(job => string.Join(
             ' ', job.Name, job.Schedules[^1].Text, job.Schedules[^1].Version, job.LastDueMs, job.IsPaused, job.Run?.Token, job.Run?.Attempt,
-            job.Waiting?.DueMs, job.Waiting?.Attempt, job.Waiting?.NotBeforeUs, string.Join(',', job.Followers.Keys.Order()), true)));
+            job.Waiting?.DueMs, job.Waiting?.Attempt, job.Waiting?.NotBeforeUs, string.Join(',', job.Followers.Keys.Order()), true,
+            job.Run is { IsStopRequested: true }, string.Join(',', job.Failures.Select(run => run.Token)))));
         return there == expected ? null : $"the jobs are\n{there}\nbut expected\n{expected}";
     }
 
@@ -105,8 +113,16 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
     private static bool IsFollowed(JobModel job, long logTimeUs) =>
         job.Followers.ContainsValue(job.Schedules[^1].Text) || logTimeUs < job.ExpiredUs + ReturnUs;
 
+    private void RequestStop(JobModel job, long token)
+    {
+        if (Level >= FeatureLevels.JobFailures && job.Run is { } run && (token == 0 || token == run.Token))
+            job.Run = run with { IsStopRequested = true };
+    }
+
     private ErrorCode Change(ChangeJob change, long logTimeUs)
     {
+        if (change.Change is JobChange.StopRun or JobChange.DismissFailure && Level < FeatureLevels.JobFailures)
+            return ErrorCode.InvalidRequest;
         if (!_jobs.TryGetValue(change.Name, out JobModel? job))
             return ErrorCode.JobNotFound;
         AlignWithClock(job, change.AsOfUnixMs, dueMs: 0);
@@ -114,6 +130,10 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
             return ErrorCode.JobInUse;
         if (change.Change == JobChange.Remove)
             _jobs.Remove(change.Name);
+        if (change.Change == JobChange.StopRun)
+            RequestStop(job, change.Token);
+        if (change.Change == JobChange.DismissFailure)
+            job.Failures.RemoveAll(failed => failed.DueMs == change.DueUnixMs);
         if (change.Change == JobChange.RunNow)
         {
             job.Waiting = job.Waiting is { IsAskedFor: true } asked
@@ -178,29 +198,42 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
     /// <summary>
     /// Ends a job run whose lock is no longer held after a command, whether the lock was released, canceled or revoked.
     /// </summary>
-    private static void EndRun(JobModel job, Command? command, long logTimeUs)
+    private void EndRun(JobModel job, Command? command, long logTimeUs)
     {
         bool isTakenBack = command is { CancelWait: not null } or { ReleaseLock.Unused: true };
         ReleaseLock? own = command?.ReleaseLock is { } release && command.SessionId == job.Run!.SessionId && release.Name == job.Name ? release : null;
         EndRun(job, isTakenBack ? null : own?.Result, isTakenBack, logTimeUs);
     }
 
-    private static void EndRun(JobModel job, RunResult? result, bool isTakenBack, long logTimeUs)
+    private void EndRun(JobModel job, RunResult? result, bool isTakenBack, long logTimeUs)
     {
         JobRunModel run = job.Run!;
         job.Run = null;
         if (isTakenBack)
             job.Runs.Remove((run.DueMs, run.Attempt));
         RunOutcome outcome = result?.Outcome ?? RunOutcome.Lost;
+        if (!isTakenBack && Level >= FeatureLevels.JobFailures)
+            UpdateFailures(job, run, outcome);
         bool isAgain = isTakenBack || result?.HasRetryAfterUs == true || outcome == RunOutcome.HandedOver
             || (outcome == RunOutcome.Lost && run.IsAgainIfLost);
         int losses = isTakenBack ? run.Losses : outcome == RunOutcome.Lost ? run.Losses + 1 : 0;
         long waitUs = isTakenBack ? 0 : outcome == RunOutcome.Lost ? WaitsUs[Math.Min(losses, WaitsUs.Length - 1)] : result!.RetryAfterUs;
-        if (isAgain)
+        if (isAgain && !run.IsStopRequested)
         {
             job.Waiting ??= new JobRunModel(
                 run.DueMs, run.Attempt + (isTakenBack ? 0 : 1), run.IsAskedFor, NotBeforeUs: logTimeUs + waitUs, Losses: losses);
         }
+    }
+
+    private static void UpdateFailures(JobModel job, JobRunModel run, RunOutcome outcome)
+    {
+        if (outcome == RunOutcome.HandedOver || (outcome == RunOutcome.Stopped && run.IsStopRequested))
+            return;
+        job.Failures.RemoveAll(failed => failed.DueMs == run.DueMs);
+        if (outcome != RunOutcome.Succeeded)
+            job.Failures.Add(run);
+        if (job.Failures.Count > RetainedFailures)
+            job.Failures.RemoveAt(0);
     }
 
     private void EndSession(EndedSession session, long logTimeUs)

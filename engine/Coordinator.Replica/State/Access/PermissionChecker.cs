@@ -112,9 +112,8 @@ internal static class PermissionChecker
         Command.OperationOneofCase.SetSemaphoreLimit =>
             access.Allows(who, Permission.Force, AccessKind.Semaphore, command.SetSemaphoreLimit.Name),
         Command.OperationOneofCase.PutJob => CanHold(access, who, HoldingKind.Lock, command.PutJob.Name),
-        Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change is JobChange.RunNow or JobChange.Rerun =>
-            CanHold(access, who, HoldingKind.Lock, command.ChangeJob.Name),
-        Command.OperationOneofCase.ChangeJob => access.Allows(who, Permission.Force, AccessKind.Lock, command.ChangeJob.Name),
+        Command.OperationOneofCase.ChangeJob =>
+            access.Allows(who, JobRules.PermissionFor(command.ChangeJob.Change), AccessKind.Lock, command.ChangeJob.Name),
         Command.OperationOneofCase.PutConfig => CanWrite(access, who, command.PutConfig.Key),
         Command.OperationOneofCase.DeleteConfig => CanWrite(access, who, command.DeleteConfig.Key),
         Command.OperationOneofCase.Transaction => CanExecute(access, who, command.Transaction),
@@ -155,6 +154,8 @@ internal static class PermissionChecker
             access, who, query.ListPastHoldings.HasKind ? query.ListPastHoldings.Kind : null, query.ListPastHoldings.Name + query.ListPastHoldings.Prefix),
         Query.QueryOneofCase.ListJobs => access.Allows(
             who, Permission.Observe, AccessKind.Lock, query.ListJobs.Name.Length > 0 ? query.ListJobs.Name : query.ListJobs.Prefix),
+        Query.QueryOneofCase.ListJobFailures =>
+            access.Allows(who, Permission.Observe, AccessKind.Lock, query.ListJobFailures.Name + query.ListJobFailures.Prefix),
         Query.QueryOneofCase.ListSessions or Query.QueryOneofCase.ListForcedReleases =>
             access.AllowsAll(who, Permission.Observe),
         Query.QueryOneofCase.GetSummary => access.AllowsAny(who, Permission.Observe) || access.AllowsAny(who, Permission.Read),

@@ -87,6 +87,9 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     /// <summary>The current run, or <see langword="null"/> if none is in progress.</summary>
     public ActiveJobRun? Run { get; set; }
 
+    /// <summary>Whether a user has requested that <see cref="Run"/> stop. No further attempt then follows.</summary>
+    public bool IsStopRequested { get; set; }
+
     /// <summary>
     /// A further attempt of a scheduled run, or the manual run that replaced it, or <see langword="null"/> if there is
     /// none.

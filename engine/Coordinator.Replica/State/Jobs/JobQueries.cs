@@ -16,7 +16,7 @@ internal static class JobQueries
         {
             if (state.Jobs.Find(list.Name) is not { } asked)
                 return ErrorCode.JobNotFound;
-            response.Jobs.Add(DescribeForUser(asked, nowUs, list.Runs));
+            response.Jobs.Add(DescribeForUser(state, asked, nowUs, list.Runs));
             return ErrorCode.Ok;
         }
         var page = new StateQueries.Page(list.Limit);
@@ -25,13 +25,37 @@ internal static class JobQueries
         {
             if (jobs.Current.IsAbandoned && !list.Abandoned)
                 continue;
-            JobInfo info = DescribeForUser(jobs.Current, nowUs, list.Runs);
+            JobInfo info = DescribeForUser(state, jobs.Current, nowUs, list.Runs);
             if (!page.Takes(info.CalculateSize()))
             {
                 response.More = true;
                 break;
             }
             response.Jobs.Add(info);
+        }
+        return ErrorCode.Ok;
+    }
+
+    public static ErrorCode Respond(CoordinationState state, ListJobFailures list, long nowUs, QueryAnswer response)
+    {
+        if (state.FeatureLevel < FeatureLevels.JobFailures)
+        {
+            response.Message = $"The list of job failures requires feature level {FeatureLevels.JobFailures}, but the group is at level "
+                + $"{state.FeatureLevel}. Upgrade all servers, then confirm the upgrade.";
+            return ErrorCode.MemberNotUpgraded;
+        }
+        var page = new StateQueries.Page(list.Limit);
+        foreach (JobFailure failure in list.Name.Length > 0 ? state.Jobs.Failures.Of(list.Name).Reverse() : state.Jobs.Failures.NewestFirst)
+        {
+            if ((list.BeforeNumber > 0 && failure.Number >= list.BeforeNumber) || !failure.Job.StartsWith(list.Prefix, StringComparison.Ordinal))
+                continue;
+            JobFailureInfo info = Describe(failure, state.Jobs.Find(failure.Job)!, nowUs);
+            if (!page.Takes(info.CalculateSize()))
+            {
+                response.More = true;
+                break;
+            }
+            response.JobFailures.Add(info);
         }
         return ErrorCode.Ok;
     }
@@ -88,9 +112,11 @@ internal static class JobQueries
         return changed;
     }
 
-    private static JobInfo DescribeForUser(Job job, long nowUs, int runs)
+    private static JobInfo DescribeForUser(CoordinationState state, Job job, long nowUs, int runs)
     {
         JobInfo info = Describe(job, nowUs, runs);
+        info.UnresolvedFailures = state.Jobs.Failures.Of(job.Name).Count;
+        info.Run?.StopRequested = job.IsStopRequested;
         info.Instances.Add(job.Followers.Values.Take(MaxInstances).Select(follower => follower.Session.Metadata));
         info.Skipped.Add(Enumerable.Reverse(job.Ledger.Skipped).Take(runs).Select(range =>
             new SkippedRuns { FirstDueUnixMs = range.FirstMs, LastDueUnixMs = range.LastMs, Count = range.Count, Reason = range.Reason }));
@@ -130,6 +156,16 @@ internal static class JobQueries
             info.EarlierSchedules.Add(new EarlierSchedule { Schedule = earlier.Text, SinceUnixMs = earlier.SinceMs, UntilUnixMs = earlier.UntilMs });
         return info;
     }
+
+    private static JobFailureInfo Describe(JobFailure failure, Job job, long nowUs) => new()
+    {
+        Number = failure.Number,
+        Job = failure.Job,
+        Run = Describe(failure.Past, nowUs),
+        ExceptionType = failure.ExceptionType,
+        StackTrace = failure.StackTrace,
+        Retrying = job.Run?.Due.DueMs == failure.DueMs || job.FindWaiting(failure.DueMs) is not null,
+    };
 
     private static PendingRun Describe(WaitingJobRun waiting, long nowUs) => new()
     {

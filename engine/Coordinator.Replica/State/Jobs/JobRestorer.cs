@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Copies a job from a backup, or from a database that might have lost its latest log entries.</summary>
+/// <summary>Copies jobs from a backup, or from a database that might have lost its latest log entries.</summary>
 /// <remarks>
 /// The saved state does not show which runs took place later. From feature level 11, the job continues after its last
 /// recorded run, and every attempt that might have started in a lost entry is treated as a lost run (safety rule 29).
@@ -10,12 +10,24 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal static class JobRestorer
 {
-    /// <summary>Creates the job for the restored group, without followers or a run in progress.</summary>
+    /// <summary>Copies the jobs and their failures, without followers. A run in progress counts as lost.</summary>
     /// <param name="heldBackUntilUs">The log time at which the grace period after the restore ends.</param>
     /// <param name="lostUntilMs">
     /// A Unix time at or after the restore, or <see langword="null"/> if no log entry was lost.
     /// </param>
-    public static Job Of(Job before, int level, long heldBackUntilUs, long? lostUntilMs)
+    public static void Copy(CoordinationState saved, JobTable jobs, long heldBackUntilUs, long? lostUntilMs)
+    {
+        jobs.Failures.CopyFrom(saved.Jobs.Failures);
+        foreach (Job before in saved.Jobs.ByName.All())
+        {
+            Job job = Of(before, saved.FeatureLevel, heldBackUntilUs, lostUntilMs);
+            jobs.Restore(job);
+            if (before.Run is not null && saved.FeatureLevel >= FeatureLevels.JobFailures)
+                jobs.Failures.Add(job.Name, job.Past[^1], saved.LogTimeUs, exceptionType: "", stackTrace: "");
+        }
+    }
+
+    private static Job Of(Job before, int level, long heldBackUntilUs, long? lostUntilMs)
     {
         var job = new Job(before.Id, before.Name)
         {
@@ -54,7 +66,7 @@ internal static class JobRestorer
             : AccessRules.UnixMsMax;
         foreach (WaitingJobRun waiting in before.AllWaiting)
             job.AddWaiting(waiting with { IsUnknown = waiting.IsUnknown || lostUntilMs is not null });
-        if (before.Run is { IsAgainIfLost: true } run)
+        if (before is { Run: { IsAgainIfLost: true } run, IsStopRequested: false })
             JobTable.StartAgain(job, RunOutcome.Lost, afterUs: 0, run.Due, before.LastUsedUs);
     }
 }

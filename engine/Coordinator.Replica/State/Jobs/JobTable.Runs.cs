@@ -20,7 +20,7 @@ internal sealed partial class JobTable
     private const long FirstLossWaitUs = 10_000_000;
     private const long LossWaitMaxUs = 300_000_000;
 
-    /// <summary>Pauses, resumes, triggers, reruns or removes a job.</summary>
+    /// <summary>Applies a user's change. For a stop, the caller must request the release of the run's lock.</summary>
     public StoredCommandResult Change(ChangeJob change, in EntryApplyContext context)
     {
         if (Find(change.Name) is not { } job)
@@ -33,6 +33,10 @@ internal sealed partial class JobTable
             case JobChange.Remove:
                 Remove(job);
                 return StoredCommandResult.Done();
+            case JobChange.StopRun:
+                return StoredCommandResult.Done(job.Run is { } run && (change.Token == 0 || change.Token == run.Token) ? run.Token : 0);
+            case JobChange.DismissFailure:
+                return StoredCommandResult.Done(Failures.Resolve(job.Name, change.DueUnixMs) ? 1 : 0);
             case JobChange.Pause:
                 job.IsPaused = true;
                 break;
@@ -47,7 +51,7 @@ internal sealed partial class JobTable
                 ManualRunQueue.RunNow(job, change, context);
                 break;
             case JobChange.Rerun:
-                if (ManualRunQueue.Rerun(job, change, context) is not ErrorCode.Ok and var rejected)
+                if (ManualRunQueue.Rerun(job, change, Failures, context) is not ErrorCode.Ok and var rejected)
                     return StoredCommandResult.Rejected(rejected);
                 break;
         }
@@ -78,9 +82,9 @@ internal sealed partial class JobTable
         if (rejection != ErrorCode.Ok || !(waiting?.IsUnknown ?? start.DueUnixMs <= job.UnknownUntilMs))
             return rejection;
         JobRunAttempt run = Take(job, start, context);
-        // The record is dated at the due time, so that later runs do not count as having overlapped it.
-        var unknown = new ActiveJobRun(run, context.Index, Instance: "", context.LogTimeUs, run.DueMs, start.AgainIfLost);
-        AddPast(job, new CompletedJobRun(unknown, context.LogTimeUs, EndedMs: 0, RunOutcome.Lost, UnknownMessage));
+        CompletedJobRun unknown = Unknown(run, start.AgainIfLost, context);
+        AddPast(job, unknown);
+        AddFailure(job, unknown, result: null, context);
         if (start.AgainIfLost)
             StartAgain(job, RunOutcome.Lost, afterUs: 0, run, context.LogTimeUs);
         NoteChange(job, context);
@@ -123,17 +127,27 @@ internal sealed partial class JobTable
         if (FindRun(resource, token) is not { Run: { } run } job)
             return;
         RunOutcome outcome = result?.Outcome ?? RunOutcome.Lost;
-        job.Run = null;
-        AddPast(job, new CompletedJobRun(run, context.LogTimeUs, EndOf(run, result, context), outcome, result?.Message ?? ""));
+        bool isStopRequested = job.IsStopRequested;
+        (job.Run, job.IsStopRequested) = (null, false);
+        var past = new CompletedJobRun(run, context.LogTimeUs, EndOf(run, result, context), outcome, result?.Message ?? "");
+        AddPast(job, past);
         if (outcome == RunOutcome.Succeeded)
+        {
             job.LastSuccessUs = context.LogTimeUs;
+            Failures.Resolve(job.Name, run.Due.DueMs);
+        }
+        // A stop by the time limit, a shutdown or the next run also leaves work undone that no user knows about.
+        else if (outcome is RunOutcome.Failed or RunOutcome.Lost || (outcome == RunOutcome.Stopped && !isStopRequested))
+        {
+            AddFailure(job, past, result, context);
+        }
         bool isAgain = outcome switch
         {
             RunOutcome.Lost => run.IsAgainIfLost,
             RunOutcome.HandedOver => true,
             _ => result!.HasRetryAfterUs,
         };
-        if (isAgain)
+        if (isAgain && !isStopRequested)
             StartAgain(job, outcome, result?.RetryAfterUs ?? 0, run.Due, context.LogTimeUs);
         job.LastUsedUs = context.LogTimeUs;
         NoteChange(job, context);
@@ -147,10 +161,22 @@ internal sealed partial class JobTable
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
             return;
+        if (job.IsStopRequested)
+        {
+            End(resource, token, new RunResult { Outcome = RunOutcome.Stopped }, context);
+            return;
+        }
         job.Run = null;
         job.AddWaiting(new WaitingJobRun(run.Due, context.LogTimeUs));
         NoteChange(job, context);
         size.Count(job);
+    }
+
+    /// <summary>Records a release request as a stop. Does nothing if the lock was not acquired for a run.</summary>
+    public void NoteStopRequest(LockResource resource, long token, in EntryApplyContext context)
+    {
+        if (context.Level >= FeatureLevels.JobFailures && FindRun(resource, token) is { } job)
+            job.IsStopRequested = true;
     }
 
     /// <summary>Updates the fencing token of a job run after its lock was upgraded, which issues a new token.</summary>
@@ -181,6 +207,33 @@ internal sealed partial class JobTable
         job.AddWaiting(new WaitingJobRun(next, EntryApplyContext.After(nowUs, afterUs)));
     }
 
+    private void AddFailure(Job job, CompletedJobRun past, RunResult? result, in EntryApplyContext context)
+    {
+        if (context.Level >= FeatureLevels.JobFailures)
+            Failures.Add(job.Name, past, context.LogTimeUs, result?.ExceptionType ?? "", result?.StackTrace ?? "");
+    }
+
+    /// <summary>
+    /// Lists the due times that were skipped after data loss among the failures. Only times that the ledger has just
+    /// recorded count, so that a repeated report cannot bring back a resolved failure.
+    /// </summary>
+    private void AddLostRuns(Job job, DueTimeReport? report, long afterMs, long untilMs, in EntryApplyContext context)
+    {
+        foreach (long dueMs in report?.LostDueUnixMs ?? [])
+        {
+            if (dueMs > afterMs && dueMs <= Math.Min(untilMs, job.UnknownUntilMs))
+                AddFailure(job, Unknown(new JobRunAttempt(dueMs, Attempt: 1, JobRunKind.Scheduled), isAgainIfLost: false, context), result: null, context);
+        }
+    }
+
+    /// <summary>
+    /// Describes an attempt that might have started in a lost entry. The record is dated at the due time, so that later
+    /// runs do not count as having overlapped it.
+    /// </summary>
+    private static CompletedJobRun Unknown(JobRunAttempt run, bool isAgainIfLost, in EntryApplyContext context) => new(
+        new ActiveJobRun(run, context.Index, Instance: "", context.LogTimeUs, run.DueMs, isAgainIfLost),
+        context.LogTimeUs, EndedMs: 0, RunOutcome.Lost, UnknownMessage);
+
     private Job? FindRun(LockResource resource, long token) =>
         resource.Kind == HoldingKind.Lock && ByName.Count > 0 && Find(resource.Name) is { } job && job.Run?.Token == token ? job : null;
 
@@ -201,7 +254,9 @@ internal sealed partial class JobTable
     private JobRunAttempt Take(Job job, StartRun start, in EntryApplyContext context)
     {
         JobRunAttempt run = job.FindWaiting(start.DueUnixMs)?.Due ?? new JobRunAttempt(start.DueUnixMs, Attempt: 1, JobRunKind.Scheduled);
+        long accountedMs = job.Ledger.AccountedMs;
         job.Ledger.Started(start);
+        AddLostRuns(job, start.Report, accountedMs, Math.Min(job.Ledger.AccountedMs, start.DueUnixMs - 1), context);
         if (job.Waiting?.Due.DueMs < run.DueMs && !run.IsAdditional)
             job.DropWaiting(SkipReason.Missed);
         // Unless the run is an additional one, it supersedes the waiting runs that were due earlier, except for reruns.

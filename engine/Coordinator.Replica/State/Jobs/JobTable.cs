@@ -30,6 +30,8 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
 
     public BlockSortedMap<string, Job, OrdinalKeyComparer> ByName { get; } = new();
 
+    public JobFailureLog Failures { get; } = new();
+
     public Job? Find(string name) => ByName.TryGet(name, out Job? job) ? job : null;
 
     /// <summary>Returns the jobs that changed after an index, newest first.</summary>
@@ -84,7 +86,9 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         AlignWithClock(job, put.AsOfUnixMs, firstDueMs: 0, context);
         if (put.Report.ScheduleVersion != job.Version || job.DueAfterMs == 0)
             return StoredCommandResult.Rejected(ErrorCode.ScheduleReplaced);
+        long accountedMs = job.Ledger.AccountedMs;
         int recorded = job.Ledger.IsStale(put.Report) ? 0 : job.Ledger.Record(put.Report, put.AsOfUnixMs);
+        AddLostRuns(job, put.Report, accountedMs, job.Ledger.AccountedMs, context);
         long queuedMs = put.Report.QueuedDueUnixMs, horizonMs = put.AsOfUnixMs + MaxClockSkewMs;
         // Instances whose clocks differ must not keep replacing each other's queued run.
         bool isQueued = queuedMs > job.DueAfterMs && queuedMs <= horizonMs && (queuedMs > job.Ledger.QueuedMs || job.Ledger.QueuedMs > horizonMs);
@@ -216,6 +220,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         quotas.Count(job, -1);
         due.Remove(job);
         size.Forget(job);
+        Failures.RemoveAllOf(job.Name);
     }
 
     private void ActivateSchedule(Job job, PutJob put, in EntryApplyContext context)

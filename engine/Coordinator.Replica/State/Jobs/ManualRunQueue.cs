@@ -7,14 +7,18 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal static class ManualRunQueue
 {
-    /// <summary>The number of waiting requests at which a further rerun is rejected.</summary>
-    public const int MaxReruns = 20;
+    /// <summary>
+    /// The number of waiting requests at which a further rerun is rejected. A user can rerun all failures at once.
+    /// </summary>
+    public const int MaxReruns = JobRules.RetainedFailures;
 
     /// <summary>
     /// The upper bound of <see cref="Job.Requested"/>. It leaves room for two manual runs, and for the retry of the
     /// rerun that was in progress when the limit was reached.
     /// </summary>
     public const int MaxRequested = MaxReruns + 3;
+
+    private const int MaxRerunsWithoutFailures = 20;
 
     public static void RunNow(Job job, ChangeJob change, in EntryApplyContext context)
     {
@@ -35,7 +39,7 @@ internal static class ManualRunQueue
     /// <summary>
     /// Queues a further attempt for a due time. The attempt has all retries of the job available again.
     /// </summary>
-    public static ErrorCode Rerun(Job job, ChangeJob change, in EntryApplyContext context)
+    public static ErrorCode Rerun(Job job, ChangeJob change, JobFailureLog failures, in EntryApplyContext context)
     {
         long dueMs = change.DueUnixMs;
         WaitingJobRun? waiting = job.FindWaiting(dueMs);
@@ -43,9 +47,11 @@ internal static class ManualRunQueue
             return ErrorCode.RunNotDue;
         if (job.Run?.Due.DueMs == dueMs)
             return ErrorCode.RunAlreadyStarted;
-        if (waiting is not { Due.Kind: JobRunKind.Rerun } && job.Requested.Count >= MaxReruns)
+        int maxReruns = context.Level >= FeatureLevels.JobFailures ? MaxReruns : MaxRerunsWithoutFailures;
+        if (waiting is not { Due.Kind: JobRunKind.Rerun } && job.Requested.Count >= maxReruns)
             return ErrorCode.TooManyWaiters;
-        int attempt = waiting?.Due.Attempt ?? (job.Past.FindLast(past => past.Run.Due.DueMs == dueMs)?.Run.Due.Attempt ?? 0) + 1;
+        CompletedJobRun? last = job.Past.FindLast(past => past.Run.Due.DueMs == dueMs) ?? failures.Find(job.Name, dueMs)?.Past;
+        int attempt = waiting?.Due.Attempt ?? (last?.Run.Due.Attempt ?? 0) + 1;
         Replace(job, new JobRunAttempt(dueMs, attempt, JobRunKind.Rerun), context.LogTimeUs);
         return ErrorCode.Ok;
     }

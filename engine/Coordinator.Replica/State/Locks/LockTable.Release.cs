@@ -234,7 +234,10 @@ internal sealed partial class LockTable
     {
         List<PerResourceLockClaim> held = HeldBy(request.Kind, request.Name, request.Token);
         foreach (PerResourceLockClaim part in held)
+        {
             RequestFromHolder(part, request.Reason, context);
+            jobs.NoteStopRequest(part.Resource, part.Claim.Token, context);
+        }
         return held.Count == 0 ? StoredCommandResult.Rejected(ErrorCode.LockNotFound) : StoredCommandResult.Done();
     }
 

@@ -22,6 +22,8 @@ internal static class JobSnapshotSection
                 WriteMissedRuns(job, writer);
             if (state.FeatureLevel >= FeatureLevels.JobDueTimeLedger)
                 Write(job.Ledger, writer);
+            if (state.FeatureLevel >= FeatureLevels.JobFailures && job.Run is not null)
+                writer.Flag(job.IsStopRequested);
         }
         List<(long Session, SessionJobEntry Job)> lost = [];
         foreach (Session session in state.Sessions.ById.All())
@@ -50,9 +52,20 @@ internal static class JobSnapshotSection
                 ReadMissedRuns(state, reader, job);
             if (state.FeatureLevel >= FeatureLevels.JobDueTimeLedger)
                 ReadLedger(reader, job.Ledger);
+            if (state.FeatureLevel >= FeatureLevels.JobFailures && job.Run is not null)
+                job.IsStopRequested = reader.Flag("whether a user has stopped a run");
             state.Jobs.Restore(job);
         }
         ReadLost(state, reader);
+    }
+
+    public static void Write(CompletedJobRun past, SnapshotWriter writer)
+    {
+        Write(past.Run, writer);
+        writer.Int64(past.EndedUs);
+        writer.Int64(past.EndedMs);
+        writer.Byte((byte)past.Outcome);
+        writer.Text(past.Message);
     }
 
     private static void Write(Job job, SnapshotWriter writer)
@@ -94,13 +107,7 @@ internal static class JobSnapshotSection
         }
         writer.Int32(job.Past.Count);
         foreach (CompletedJobRun past in job.Past)
-        {
-            Write(past.Run, writer);
-            writer.Int64(past.EndedUs);
-            writer.Int64(past.EndedMs);
-            writer.Byte((byte)past.Outcome);
-            writer.Text(past.Message);
-        }
+            Write(past, writer);
         writer.Int32(job.Followers.Count);
         foreach (JobRegistration follower in job.Followers.Values)
         {
@@ -273,7 +280,7 @@ internal static class JobSnapshotSection
         ReadTime(reader, "a run's start in Unix time"),
         reader.Flag("whether a lost run is restarted"));
 
-    private static CompletedJobRun ReadPast(CoordinationState state, SnapshotReader reader)
+    public static CompletedJobRun ReadPast(CoordinationState state, SnapshotReader reader)
     {
         var past = new CompletedJobRun(
             ReadRun(state, reader),

@@ -87,8 +87,7 @@ public static class RestoredState
         // The first index is at least the time of the restore in microseconds. If the history is kept, no entry was
         // lost.
         long? lostUntilMs = keepsHistory ? null : Math.Min(start / 1000, Contracts.AccessRules.UnixMsMax);
-        foreach (Job job in saved.Jobs.ByName.All())
-            state.Jobs.Restore(JobRestorer.Of(job, saved.FeatureLevel, EntryApplyContext.After(saved.LogTimeUs, grace.LocksUs), lostUntilMs));
+        JobRestorer.Copy(saved, state.Jobs, EntryApplyContext.After(saved.LogTimeUs, grace.LocksUs), lostUntilMs);
         state.Quotas.Restart(state);
         state.Holdings.HoldBack(DeadlineAfter(grace.LocksUs), DeadlineAfter(grace.LeasesUs));
         return state;

@@ -39,6 +39,7 @@ internal static class StateSnapshotSerializer
         ForcedReleaseSnapshotSection.Write(state.ForcedReleases, state.FeatureLevel, writer);
         AccessSnapshotSection.Write(state, writer, writeList);
         JobSnapshotSection.Write(state, writer);
+        JobFailureSnapshotSection.Write(state, writer, writeList);
         PastGrantSnapshotSection.Write(state, writer, writeList);
         if (state.FeatureLevel >= FeatureLevels.IndexJumps)
             state.Skipped.Write(writer);
@@ -56,6 +57,7 @@ internal static class StateSnapshotSerializer
         ForcedReleaseSnapshotSection.Read(state, reader);
         AccessSnapshotSection.Read(state, reader);
         JobSnapshotSection.Read(state, reader);
+        JobFailureSnapshotSection.Read(state, reader);
         PastGrantSnapshotSection.Read(state, reader);
         if (state.FeatureLevel >= FeatureLevels.IndexJumps)
             state.Skipped.Read(reader, state.AppliedIndex);

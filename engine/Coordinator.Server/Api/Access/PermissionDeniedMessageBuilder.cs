@@ -35,9 +35,7 @@ internal static class PermissionDeniedMessageBuilder
         Command.OperationOneofCase.ForceRelease => Right(Permission.Force, command.ForceRelease.Kind, command.ForceRelease.Name),
         Command.OperationOneofCase.SetSemaphoreLimit => Right(Permission.Force, HoldingKind.Semaphore, command.SetSemaphoreLimit.Name),
         Command.OperationOneofCase.PutJob => Right(Permission.Hold, HoldingKind.Lock, command.PutJob.Name),
-        Command.OperationOneofCase.ChangeJob => Right(
-            command.ChangeJob.Change is JobChange.RunNow or JobChange.Rerun ? Permission.Hold : Permission.Force,
-            HoldingKind.Lock, command.ChangeJob.Name),
+        Command.OperationOneofCase.ChangeJob => Right(JobRules.PermissionFor(command.ChangeJob.Change), HoldingKind.Lock, command.ChangeJob.Name),
         Command.OperationOneofCase.PutConfig => Right(Permission.Write, AccessKind.Config, command.PutConfig.Key),
         Command.OperationOneofCase.DeleteConfig => Right(Permission.Write, AccessKind.Config, command.DeleteConfig.Key),
         Command.OperationOneofCase.Transaction =>
@@ -64,6 +62,9 @@ internal static class PermissionDeniedMessageBuilder
         Query.QueryOneofCase.GetSummary => $"{Right(Permission.Observe)} or {Right(Permission.Read)} for any name",
         Query.QueryOneofCase.ListJobs when query.ListJobs.Name.Length > 0 => Right(Permission.Observe, HoldingKind.Lock, query.ListJobs.Name),
         Query.QueryOneofCase.ListJobs => Right(Permission.Observe) + ForAll(HoldingKind.Lock, query.ListJobs.Prefix),
+        Query.QueryOneofCase.ListJobFailures when query.ListJobFailures.Name.Length > 0 =>
+            Right(Permission.Observe, HoldingKind.Lock, query.ListJobFailures.Name),
+        Query.QueryOneofCase.ListJobFailures => Right(Permission.Observe) + ForAll(HoldingKind.Lock, query.ListJobFailures.Prefix),
         Query.QueryOneofCase.ListSessions or Query.QueryOneofCase.ListForcedReleases =>
             $"{Right(Permission.Observe)} for all kinds of names",
         Query.QueryOneofCase.GetAccessPolicy or Query.QueryOneofCase.ListAccessTokens or Query.QueryOneofCase.ListAudit

@@ -25,7 +25,14 @@ export function searchKeys(query, wanted, signal) {
 export const searchJobs = (query, wanted, signal, groups, isShown) =>
   search('v1/jobs', 'jobs', ['observe'], { runs: 20, ...query }, wanted, signal, groups, isShown);
 
-const KINDS = { keys: 'config', jobs: 'lock' };
+/** The unresolved failures of jobs, most recently recorded first. */
+export const searchJobFailures = (prefix, wanted, signal, groups) =>
+  search('v1/job-failures', 'failures', ['observe'], { prefix }, wanted, signal, groups);
+
+const KINDS = { keys: 'config', jobs: 'lock', failures: 'lock' };
+
+/** Returns the parameter that continues a listing after a page. */
+const cursorOf = (page, name) => (name === 'failures' ? { before: page[name].at(-1)?.number } : { after: page.next ?? page[name].at(-1)?.name });
 
 /** @returns { items, more } */
 async function search(path, name, permissions, query, wanted, signal, groups = [undefined], isShown = () => true) {
@@ -36,8 +43,8 @@ async function search(path, name, permissions, query, wanted, signal, groups = [
   for (const place of places) {
     let page = { [name]: [] };
     do {
-      page = await read(path, { ...query, ...place, after: page.next ?? page[name].at(-1)?.name, limit: Math.min(PAGE_MAX, wanted) }, signal);
-      page[name].filter(isShown).forEach(item => items.set(item.folder ?? item.key ?? `${item.kind}:${item.name}`, item));
+      page = await read(path, { ...query, ...place, ...cursorOf(page, name), limit: Math.min(PAGE_MAX, wanted) }, signal);
+      page[name].filter(isShown).forEach(item => items.set(item.folder ?? item.key ?? `${item.kind ?? item.number}:${item.name}`, item));
       if (items.size >= wanted) return { items: [...items.values()], more: page.more || place !== places.at(-1) };
     } while (page.more);
   }

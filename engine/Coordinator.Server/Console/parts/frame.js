@@ -18,7 +18,7 @@ const SECTIONS = [
 ];
 
 export function frame({ live, section }, ...contents) {
-  const here = { key: 'config', history: 'config', group: '' }[section] ?? section;
+  const here = { key: 'config', history: 'config', failures: 'jobs', group: '' }[section] ?? section;
   return [
     h('a', { class: 'skip', href: '#main', onClick: skip }, 'Skip to content'),
     h(

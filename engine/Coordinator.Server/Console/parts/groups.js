@@ -20,6 +20,15 @@ export async function loadGroups(signal) {
  */
 export const everyMsOf = (groups, usual) => (groups <= ASKED_MAX ? usual : 30000);
 
+/** The number of groups that are queried concurrently. */
+const LANES = 4;
+
+/** Divides the groups that can have names with a prefix into lists that are queried concurrently. */
+export function lanesFor(groups, prefix) {
+  const all = groups === 1 || prefix.includes('/') ? [undefined] : [...Array(groups).keys()];
+  return Array.from({ length: Math.min(LANES, all.length) }, (_, lane) => all.filter((_, i) => i % LANES === lane));
+}
+
 /** Returns the values of the `group` parameter to query. With a single group, the parameter is omitted. */
 export const groupsToAsk = (groups, chosen) =>
   groups === 1 ? [undefined] : chosen ? [chosen] : groups <= ASKED_MAX ? [...Array(groups).keys()] : [0];

@@ -1,4 +1,4 @@
-// Runs, reruns, pauses, resumes and removes a job.
+// Runs, reruns, stops, pauses, resumes and removes a job.
 
 import { h } from '../lib/dom.js';
 import { pathOf, send } from '../lib/api.js';
@@ -16,10 +16,11 @@ export function jobActions(job, refresh, isWhole = false) {
     : job.instanceCount > 0
       ? 'Running instances would register the job again. Remove it from their code first.'
       : null;
-  const change = verb => send('POST', `${pathOf('jobs', job.name)}/${verb}`).finally(refresh);
+  const change = (verb, body) => send('POST', `${pathOf('jobs', job.name)}/${verb}`, body).finally(refresh);
   return h(
     'div',
     { class: 'actions' },
+    job.run && button('Stop run…', () => stop(job, change), { tone: 'danger', lacks: hold }),
     button('Run now…', () => runNow(job, change), {
       lacks: hold ?? (job.once ? 'A crontab starts this job. Use "coordctl job run" with --now on that machine.' : null),
     }),
@@ -71,13 +72,18 @@ export const bulkActions = ({ prefix, failed, abandoned }, loadAll, refresh) =>
     ),
   );
 
-async function changeAll(jobs, route) {
-  const change = ({ name }) => (route ? send('POST', `${pathOf('jobs', name)}/${route}`) : send('DELETE', pathOf('jobs', name)));
-  for (let done = 0; done < jobs.length; done += BATCH) {
-    const results = await Promise.allSettled(jobs.slice(done, done + BATCH).map(change));
+const changeAll = (jobs, route) =>
+  inBatches(jobs, 'job', ({ name }) => (route ? send('POST', `${pathOf('jobs', name)}/${route}`) : send('DELETE', pathOf('jobs', name))));
+
+/** Changes several items at a time. The changes for one job are sent in order, and a failed batch ends the action. */
+export async function inBatches(items, noun, change) {
+  for (let done = 0; done < items.length; done += BATCH) {
+    const latest = new Map();
+    const changeInTurn = item => latest.set(item.name, Promise.resolve(latest.get(item.name)).then(() => change(item))).get(item.name);
+    const results = await Promise.allSettled(items.slice(done, done + BATCH).map(changeInTurn));
     const failures = results.filter(result => result.status === 'rejected');
     if (failures.length > 0)
-      throw new Error(`Stopped after ${done + results.length - failures.length} of ${plural(jobs.length, 'job')}. ${failures[0].reason.message}`);
+      throw new Error(`Stopped after ${done + results.length - failures.length} of ${plural(items.length, noun)}. ${failures[0].reason.message}`);
   }
 }
 
@@ -118,6 +124,23 @@ const rerun = (job, run, refresh) =>
     ),
     confirm: 'Rerun job',
     run: () => send('POST', `${pathOf('jobs', job.name)}/rerun`, { dueAt: run.dueAt }).finally(refresh),
+  });
+
+const stop = (job, change) =>
+  ask({
+    title: 'Stop this run?',
+    body: h(
+      'p',
+      null,
+      'The run of ',
+      named(job),
+      ` for ${moment(job.run.dueAt)} is canceled and not retried. It ends when its code observes the cancellation. The schedule is not affected.`,
+      job.run.stopRequested && ' A stop was already requested. If the run ignores it, restart its instance or force the release of its lock.',
+    ),
+    confirm: 'Stop run',
+    tone: 'danger',
+    // The token protects a later run that starts while the dialog is open.
+    run: () => change('stop', { token: job.run.token }),
   });
 
 const pause = (job, change) =>

@@ -34,9 +34,9 @@ export function tiles(summary, partitions) {
       of('Waiters', link('waits'), () => [number(counts.waiters), counts.waiters === 1 ? 'queued request' : 'queued requests']),
       of('Leaders', link('held', { kind: 'election' }), () => [number(counts.leaders), `${number(counts.candidates)} on standby`]),
       tile('Partitions', link('partitions'), ...describePartitions(partitions)),
-      of('Job problems', link('jobs'), () => [
-        number(counts.failedJobs + counts.overdueJobs + counts.unregisteredJobs),
-        describeJobs(counts),
+      of('Job problems', link(counts?.unresolvedJobFailures && countJobProblems(counts) === 0 ? 'failures' : 'jobs'), () => [
+        number(countJobProblems(counts)),
+        describeJobs(counts) + (counts.unresolvedJobFailures ? `, ${plural(counts.unresolvedJobFailures, 'unresolved failure')}` : ''),
         counts.failedJobs > 0 ? 'bad' : counts.overdueJobs + counts.unregisteredJobs > 0 ? 'warn' : '',
       ]),
       of('Active rollouts', link('releases'), () => [number(counts.activeRollouts), counts.activeRollouts > 0 ? 'to publish or drop' : 'none in progress']),
@@ -49,6 +49,8 @@ function describeOtherKinds({ semaphores, leases }) {
   const others = [semaphores > 0 && plural(semaphores, 'semaphore'), leases > 0 && plural(leases, 'lease')].filter(Boolean);
   return others.length > 0 ? `and ${others.join(', ')}` : '';
 }
+
+const countJobProblems = ({ failedJobs, overdueJobs, unregisteredJobs }) => failedJobs + overdueJobs + unregisteredJobs;
 
 function describeJobs({ jobs, failedJobs, overdueJobs, unregisteredJobs }) {
   const problems = [

@@ -1,10 +1,11 @@
 // Shows one scheduled job with its recent runs, their errors and the instances that can run it.
 
-import { find, pathOf } from '../lib/api.js';
+import { find, pathOf, read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { duration, moment } from '../lib/format.js';
 import { link } from '../lib/router.js';
 import { jobActions, rerunAction } from '../parts/jobActions.js';
+import { failureTable } from '../parts/jobFailures.js';
 import { outcome, runsPicture } from '../parts/runs.js';
 import { table } from '../parts/table.js';
 import { facts, index, when } from '../parts/words.js';
@@ -14,10 +15,13 @@ export const jobView = ({ parts: [name], refresh }) => ({
   title: name,
   isName: true,
   heading: [name, ' ', h('span', { class: 'tag' }, 'job')],
-  load: async signal => ({ job: await find(pathOf('jobs', name), {}, signal) }),
-  draw: ({ job }) =>
+  async load(signal) {
+    const job = await find(pathOf('jobs', name), {}, signal);
+    return { job, failures: job?.unresolvedFailures ? (await read('v1/job-failures', { name }, signal)).failures : [] };
+  },
+  draw: ({ job, failures }) =>
     job
-      ? shown(job, refresh)
+      ? shown(job, failures, refresh)
       : [
           h('p', { class: 'answer' }, 'This job does not exist.'),
           h('p', null, h('a', { href: link('jobs') }, 'All jobs'), ' · ', h('a', { href: link('find', name) }, 'Find similar names')),
@@ -50,7 +54,7 @@ const skippedRuns = ranges =>
     ),
   );
 
-const shown = (job, refresh) => [
+const shown = (job, failures, refresh) => [
   h(
     'div',
     { class: 'card' },
@@ -64,6 +68,7 @@ const shown = (job, refresh) => [
     ]),
     jobActions(job, refresh, true),
   ),
+  failures.length > 0 && h('section', null, h('h2', null, 'Unresolved failures'), failureTable(failures, refresh)),
   h(
     'section',
     null,
@@ -82,7 +87,7 @@ const shown = (job, refresh) => [
           rerunAction(job, run, refresh),
         ],
       })),
-      'The job has not run yet.',
+      job.run ? 'The first run is in progress.' : 'The job has not run yet.',
     ),
   ),
   job.skipped && skippedRuns(job.skipped),

@@ -1,19 +1,17 @@
 // Lists scheduled jobs with their next run and the outcomes of recent runs.
 
 import { h } from '../lib/dom.js';
-import { duration, moment } from '../lib/format.js';
+import { duration, moment, plural } from '../lib/format.js';
 import { link, replace } from '../lib/router.js';
 import { searchJobs } from '../lib/search.js';
-import { everyMsOf, loadGroups } from '../parts/groups.js';
+import { everyMsOf, lanesFor, loadGroups } from '../parts/groups.js';
 import { bulkActions, isUnregistered, jobActions } from '../parts/jobActions.js';
+import { jobTabs } from '../parts/jobFailures.js';
 import { outcome, runsPicture } from '../parts/runs.js';
 import { showMore, table } from '../parts/table.js';
 import { ago, timeAs, wrapped } from '../parts/words.js';
 
 const PAGE = 50;
-
-/** The number of groups that are queried concurrently. */
-const LANES = 4;
 
 export function jobsView({ query, refresh }) {
   const filter = { prefix: '', abandoned: '', failed: '', ...query };
@@ -36,6 +34,7 @@ export function jobsView({ query, refresh }) {
       return loadJobs(filter, PAGE * pages, groups, signal);
     },
     draw: ({ items, more }) => [
+      jobTabs('jobs'),
       h(
         'form',
         { class: 'filters', role: 'search', onSubmit: event => event.preventDefault() },
@@ -74,7 +73,11 @@ export function jobsView({ query, refresh }) {
             [h('a', { href: link('jobs', job.name), class: 'name' }, wrapped(job.name)), h('small', { class: 'below' }, job.schedule)],
             nextRun(job),
             lastRun(job),
-            runsPicture(job),
+            [
+              runsPicture(job),
+              job.unresolvedFailures &&
+                below(h('a', { href: link('failures', { prefix: job.name }) }, plural(job.unresolvedFailures, 'unresolved failure'))),
+            ],
             jobActions(job, refresh),
           ],
         })),
@@ -97,10 +100,8 @@ const isFailure = run => ['failed', 'lost'].includes(run?.outcome);
 
 /** Queries every group, because the server lists the jobs of only one group in each request. */
 export async function loadJobs({ failed, text = '', ...query }, wanted, groups, signal) {
-  const all = groups === 1 || query.prefix.includes('/') ? [undefined] : [...Array(groups).keys()];
-  const lanes = Array.from({ length: Math.min(LANES, all.length) }, (_, lane) => all.filter((_, i) => i % LANES === lane));
   const isShown = job => (failed !== 'true' || isFailure(job.runs[0])) && job.name.toLowerCase().includes(text.toLowerCase());
-  const pages = await Promise.all(lanes.map(lane => searchJobs(query, wanted, signal, lane, isShown)));
+  const pages = await Promise.all(lanesFor(groups, query.prefix).map(lane => searchJobs(query, wanted, signal, lane, isShown)));
   const jobs = [...new Map(pages.flatMap(page => page.items).map(job => [job.name, job])).values()];
   return { items: jobs.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, wanted), more: jobs.length > wanted || pages.some(page => page.more) };
 }
@@ -117,7 +118,7 @@ export function nextRun(job) {
   if (paused) return [h('span', { class: 'state warn' }, 'paused'), pending?.askedFor && below(requested)];
   if (isUnregistered(job)) return [h('span', { class: 'state warn' }, 'no instance'), pending?.askedFor && below(requested)];
   if (waits) return waits;
-  if (!nextDueAt) return h('span', { class: 'quiet' }, 'unknown');
+  if (!nextDueAt) return h('span', { class: 'quiet' }, job.schedule === '@manual' ? 'on request' : 'unknown');
   const seconds = (new Date(nextDueAt) - Date.now()) / 1000;
   return seconds >= 0
     ? timeAs(nextDueAt, `in ${duration(Math.ceil(seconds))}`)
@@ -130,7 +131,7 @@ export function lastRun({ name, run, runs: [last] }) {
   if (run) {
     return [
       h('a', { href: link('held', 'lock', name), class: 'state lead' }, `running for ${duration(run.runningSeconds)}`),
-      below(run.instance),
+      below(run.instance, run.stopRequested && ' (stop requested)'),
     ];
   }
   if (!last) return h('span', { class: 'quiet' }, 'never');

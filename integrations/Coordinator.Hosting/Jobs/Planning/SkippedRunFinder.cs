@@ -34,6 +34,8 @@ internal static class SkippedRunFinder
             // After a clock change, two schedules can cover the same due time.
             long count = Math.Min(timeline.Count(EndOf(afterMs), EndOf(untilMs)), lastMs - firstMs + 1);
             report.Skipped.Add(new SkippedRuns { FirstDueUnixMs = firstMs, LastDueUnixMs = lastMs, Count = count, Reason = periods[index].Reason });
+            if (periods[index].Reason == SkipReason.DataLoss)
+                report.LostDueUnixMs.Add(LatestDueTimes(timeline, firstMs, lastMs).Take(JobRules.RetainedFailures - report.LostDueUnixMs.Count).Reverse());
             afterMs = untilMs;
         }
         return report;
@@ -41,6 +43,13 @@ internal static class SkippedRunFinder
 
     /// <summary>Returns the end of a past run. A lost run has only a duration.</summary>
     public static long EndOf(JobRunInfo run) => run.EndedUnixMs > 0 ? run.EndedUnixMs : run.StartedUnixMs + (run.TookUs / 1000);
+
+    /// <summary>Returns the due times of a range, newest first.</summary>
+    private static IEnumerable<long> LatestDueTimes(JobScheduleHistory timeline, long firstMs, long lastMs)
+    {
+        for (long dueMs = lastMs; dueMs >= firstMs; dueMs = timeline.UpTo(EndOf(dueMs - 1))?.ToUnixTimeMilliseconds() ?? 0)
+            yield return dueMs;
+    }
 
     /// <summary>Returns the last tick of a millisecond, because an interval can be due within one.</summary>
     private static DateTimeOffset EndOf(long unixMs) => DateTimeOffset.FromUnixTimeMilliseconds(unixMs).AddTicks(TimeSpan.TicksPerMillisecond - 1);

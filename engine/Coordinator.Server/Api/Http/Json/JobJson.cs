@@ -9,7 +9,7 @@ namespace Coordinator.Server.Http;
 internal sealed record JobJson(
     string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,
     decimal? LastSuccessAgoSeconds, JobRunJson? Run, JobRunJson? Pending, IEnumerable<JobRunJson> Runs, int InstanceCount, IEnumerable<string> Instances,
-    bool Followed, bool Once, IEnumerable<JobRunJson>? AlsoPending, IEnumerable<SkippedRunsJson>? Skipped)
+    bool Followed, bool Once, IEnumerable<JobRunJson>? AlsoPending, IEnumerable<SkippedRunsJson>? Skipped, long? UnresolvedFailures)
 {
     public static readonly IReadOnlyDictionary<string, RunOutcome> Outcomes = new Dictionary<string, RunOutcome>
     {
@@ -24,11 +24,18 @@ internal sealed record JobJson(
         job.Name, job.Schedule, job.ScheduleVersion, JsonValueFormatter.Time(job.ScheduleSinceUnixMs), job.Paused,
         JsonValueFormatter.Time(job.DueAfterUnixMs), JsonValueFormatter.Time(job.NextDueUnixMs),
         LastSuccessAgoSeconds: job.LastSuccessUs >= 0 ? JsonValueFormatter.Seconds(job.LastSuccessUs) : null,
-        Run: job.Run is { } run ? Started(run) with { RunningSeconds = JsonValueFormatter.Seconds(run.StartedAgoUs) } : null,
+        Run: job.Run is { } run ? Running(run) : null,
         Pending: job.Pending is { } pending ? Waiting(pending) : null,
         job.Runs.Select(Ended), job.InstanceCount, job.Instances, job.Followed, job.Once,
         AlsoPending: job.AlsoPending.Count > 0 ? job.AlsoPending.Select(Waiting) : null,
-        Skipped: job.Skipped.Count > 0 ? job.Skipped.Select(SkippedRunsJson.Of) : null);
+        Skipped: job.Skipped.Count > 0 ? job.Skipped.Select(SkippedRunsJson.Of) : null,
+        JsonValueFormatter.OmitZero(job.UnresolvedFailures));
+
+    private static JobRunJson Running(JobRunInfo run) => Started(run) with
+    {
+        RunningSeconds = JsonValueFormatter.Seconds(run.StartedAgoUs),
+        StopRequested = run.StopRequested ? true : null,
+    };
 
     private static JobRunJson Waiting(PendingRun pending) => Attempt(pending.DueUnixMs, pending.Attempt, pending.Failures, pending.AskedFor) with
     {
@@ -36,7 +43,7 @@ internal sealed record JobJson(
         Rerun = pending.Rerun ? true : null,
     };
 
-    private static JobRunJson Ended(JobRunInfo past) => Started(past) with
+    public static JobRunJson Ended(JobRunInfo past) => Started(past) with
     {
         EndedAt = JsonValueFormatter.Time(past.EndedUnixMs),
         TookSeconds = JsonValueFormatter.Seconds(past.TookUs),
@@ -61,7 +68,16 @@ internal sealed record JobJson(
 internal sealed record JobRunJson(
     DateTimeOffset? DueAt, int Attempt, long? Failures, bool? AskedFor, decimal? WaitSeconds = null,
     long? Token = null, string? Instance = null, DateTimeOffset? StartedAt = null, decimal? RunningSeconds = null,
-    DateTimeOffset? EndedAt = null, decimal? TookSeconds = null, string? Outcome = null, string? Message = null, bool? Rerun = null);
+    DateTimeOffset? EndedAt = null, decimal? TookSeconds = null, string? Outcome = null, string? Message = null, bool? Rerun = null,
+    bool? StopRequested = null);
+
+/// <summary>An unsuccessful run that no later attempt has repaired and no user has dismissed.</summary>
+internal sealed record JobFailureJson(long Number, string Name, JobRunJson Run, string? ExceptionType, string? StackTrace, bool Retrying)
+{
+    public static JobFailureJson Of(JobFailureInfo failure) => new(
+        failure.Number, failure.Job, JobJson.Ended(failure.Run), JsonValueFormatter.OmitEmpty(failure.ExceptionType),
+        JsonValueFormatter.OmitEmpty(failure.StackTrace), failure.Retrying);
+}
 
 /// <summary>Consecutive due times of a job that did not run.</summary>
 internal sealed record SkippedRunsJson(DateTimeOffset? FirstDueAt, DateTimeOffset? LastDueAt, long Count, string Reason)

@@ -6,7 +6,8 @@ namespace Coordinator.Server.Http;
 /// <summary>The response of /v1/summary. See <see cref="Summary"/> for the meaning of the counts.</summary>
 internal sealed record SummaryJson(
     DateTimeOffset At, int Locks, int Semaphores, int Leases, int Leaders, int Waiters, int Candidates, int Jobs, int FailedJobs, int OverdueJobs,
-    IEnumerable<FailedOrOverdueJobJson> JobProblems, int ActiveRollouts, bool Approximate, LockActivityJson? Activity, int UnregisteredJobs)
+    IEnumerable<FailedOrOverdueJobJson> JobProblems, int ActiveRollouts, bool Approximate, LockActivityJson? Activity, int UnregisteredJobs,
+    long? UnresolvedJobFailures)
 {
     private const int MaxJobProblems = 5;
 
@@ -21,7 +22,8 @@ internal sealed record SummaryJson(
             groups.SelectMany(group => group.JobProblems).OrderBy(job => job.Name, StringComparer.Ordinal).Take(MaxJobProblems)
                 .Select(job => new FailedOrOverdueJobJson(job.Name, job.Failed, JsonValueFormatter.OmitEmpty(job.Message))),
             responses.Sum(CountActiveRollouts), groups.Any(group => group.Approximate),
-            groups.All(group => group.HasActivity) ? LockActivityJson.Of(groups) : null, groups.Sum(group => group.UnregisteredJobs));
+            groups.All(group => group.HasActivity) ? LockActivityJson.Of(groups) : null, groups.Sum(group => group.UnregisteredJobs),
+            JsonValueFormatter.OmitZero(groups.Sum(group => group.UnresolvedJobFailures)));
     }
 
     private static int CountActiveRollouts(QueryAnswer response) =>

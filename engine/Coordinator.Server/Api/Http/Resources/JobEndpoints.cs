@@ -5,7 +5,7 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves the operator routes for scheduled jobs: list, get, pause, resume, run now, rerun and remove.
+/// Serves the operator routes for scheduled jobs: the listings of jobs and failures, and all changes.
 /// </summary>
 internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
@@ -22,6 +22,9 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
         ToRoute("resume", JobChange.Resume, JobOpenApiOperations.Resume),
         ToRoute("run-now", JobChange.RunNow, JobOpenApiOperations.RunNow),
         ToRoute("rerun", JobChange.Rerun, JobOpenApiOperations.Rerun),
+        ToRoute("stop", JobChange.StopRun, JobOpenApiOperations.Stop),
+        ToRoute("dismiss", JobChange.DismissFailure, JobOpenApiOperations.Dismiss),
+        new("GET", "/v1/job-failures", JobOpenApiOperations.ListFailures, (context, target, _) => ListFailuresAsync(context, target)),
         .. new JobRunEndpoints(gateway, options).Routes,
     ];
 
@@ -31,26 +34,30 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
             RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
             Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
             command.ChangeJob = new ChangeJob { Name = name, Change = change, KeepRetry = change == JobChange.RunNow };
-            if (change == JobChange.Rerun)
+            if (change is JobChange.Rerun or JobChange.DismissFailure)
                 command.ChangeJob.DueUnixMs = fields.UnixMilliseconds("dueAt", required: true);
-            if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not null)
-                await WriteDoneAsync(context, name, change);
+            if (change == JobChange.StopRun)
+                command.ChangeJob.Token = fields.PositiveNumber("token");
+            if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
+                await WriteDoneAsync(context, name, change, result);
         }));
 
     private async Task RemoveAsync(HttpContext context, RequestTarget target, string name)
     {
         RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
         Command command = new() { ChangeJob = new ChangeJob { Name = name, Change = JobChange.Remove } };
-        if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not null)
-            await WriteDoneAsync(context, name, JobChange.Remove);
+        if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
+            await WriteDoneAsync(context, name, JobChange.Remove, result);
     }
 
-    private static Task WriteDoneAsync(HttpContext context, string name, JobChange change) => HttpResponseWriter.WriteAsync(
+    private static Task WriteDoneAsync(HttpContext context, string name, JobChange change, CommandResult result) => HttpResponseWriter.WriteAsync(
         context, ResponseJsonContext.Default.JobResultJson, change switch
         {
             JobChange.Pause => new(name, Paused: true),
             JobChange.Resume => new(name, Resumed: true),
             JobChange.RunNow or JobChange.Rerun => new(name, Requested: true),
+            JobChange.StopRun => new(name, Requested: result.Token != 0),
+            JobChange.DismissFailure => new(name, Dismissed: result.Token != 0),
             _ => new(name, Removed: true),
         });
 
@@ -77,8 +84,27 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
             await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.JobPageJson, new(response.Jobs.Select(JobJson.Of), response.More));
     }
 
+    private async Task ListFailuresAsync(HttpContext context, RequestTarget target)
+    {
+        RequestFields fields = QueryStringParser.Read(target.Query);
+        ListJobFailures list = new()
+        {
+            Name = fields.Has("name") ? fields.Text("name", ResourceName.Problem, ErrorCode.InvalidName) : "",
+            Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
+            BeforeNumber = fields.PositiveNumber("before"),
+            Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
+        };
+        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListJobFailures = list }, fields) is { } response)
+        {
+            await HttpResponseWriter.WriteAsync(
+                context, ResponseJsonContext.Default.JobFailurePageJson, new(response.JobFailures.Select(JobFailureJson.Of), response.More));
+        }
+    }
+
     /// <summary>Reads the "runs" field, which is the number of past runs to return for each job.</summary>
     private static int RunsOf(RequestFields fields, int byDefault) => (int)Math.Min(fields.NonNegativeNumber("runs") ?? byDefault, int.MaxValue);
 }
 
 internal sealed record JobPageJson(IEnumerable<JobJson> Jobs, bool More);
+
+internal sealed record JobFailurePageJson(IEnumerable<JobFailureJson> Failures, bool More);

@@ -64,7 +64,9 @@ internal sealed class JobRunEndpoints(ValidatingGateway gateway, HttpInterfaceOp
         var result = new RunResult
         {
             Outcome = JobJson.Outcomes[fields.Choice("outcome", Outcomes)],
-            Message = fields.Text("message", MessageProblem, ErrorCode.InvalidRequest),
+            Message = fields.Text("message", JobRules.MessageProblem, ErrorCode.InvalidRequest),
+            ExceptionType = fields.Text("exceptionType", JobRules.MessageProblem, ErrorCode.InvalidRequest),
+            StackTrace = fields.Text("stackTrace", JobRules.StackTraceProblem, ErrorCode.InvalidRequest),
         };
         if (fields.Microseconds("retryAfterSeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.HoldMax) is { } retryAfterUs)
             result.RetryAfterUs = retryAfterUs;
@@ -72,8 +74,4 @@ internal sealed class JobRunEndpoints(ValidatingGateway gateway, HttpInterfaceOp
             fields.Reject(ErrorCode.InvalidRequest, "\"retryAfterSeconds\" is allowed only if the outcome is failed or stopped.");
         command.ReleaseLock = new ReleaseLock { Name = name, Token = fields.PositiveNumber("token"), Result = result };
     }
-
-    private static string? MessageProblem(string? text) => System.Text.Encoding.UTF8.GetByteCount(text ?? "") > JobRules.MessageBytesMax
-        ? $"the text exceeds {JobRules.MessageBytesMax} bytes of UTF-8."
-        : ResourceName.LabelProblem(text);
 }

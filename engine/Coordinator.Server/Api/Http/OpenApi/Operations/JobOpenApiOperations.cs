@@ -6,7 +6,7 @@ using static Coordinator.Server.Http.OpenApiResponseBody;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Describes the routes under /v1/jobs.</summary>
+/// <summary>Describes the routes under /v1/jobs and /v1/job-failures.</summary>
 internal static class JobOpenApiOperations
 {
     private static readonly OpenApiRequestField Runs = Number("runs", "The number of past runs to return for each job.", min: 0);
@@ -32,6 +32,17 @@ internal static class JobOpenApiOperations
         "rerunJob", "Requests a run for a past time.", Json<JobResultJson>(["requested"]), [DueAt, .. OptionalSession],
         JobNotFound, RunNotDue, RunAlreadyStarted, TooManyWaiters);
 
+    public static readonly OpenApiRouteDescription Stop = new(
+        "stopJobRun", "Requests that the current run stop.", Json<JobResultJson>(["requested"]),
+        [Number("token", "Stops the run only if it has this fencing token."), .. OptionalSession], JobNotFound);
+
+    public static readonly OpenApiRouteDescription ListFailures = new(
+        "listJobFailures", "Lists unresolved failures, most recent first.", Json<JobFailurePageJson>(),
+        [Text("name", "Selects one job."), Prefix, Number("before", "The last number of the previous page."), Limit, .. Read], MemberNotUpgraded);
+
+    public static readonly OpenApiRouteDescription Dismiss = new(
+        "dismissJobFailure", "Resolves a failure without a rerun.", Json<JobResultJson>(["dismissed"]), [DueAt, .. OptionalSession], JobNotFound);
+
     public static readonly OpenApiRouteDescription Schedule = new(
         "scheduleJob", "Registers a job's schedule.", Json<JobResultJson>(["scheduleVersion"]),
         [
@@ -54,6 +65,7 @@ internal static class JobOpenApiOperations
         [
             .. InSession, Choice("outcome", "The default is succeeded.", JobRunEndpoints.Outcomes), Text("message", "Describes the outcome."), Token,
             Seconds("retryAfterSeconds", "Retries a failed or stopped run after this time.", TimeSpan.Zero, Limits.HoldMax),
+            Text("exceptionType", "The type of the exception that ended the run."), Text("stackTrace", "The stack trace of that exception."),
         ],
         LockNotHeld, InvalidHoldTime);
 }

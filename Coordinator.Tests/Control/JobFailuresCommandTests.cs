@@ -1,0 +1,53 @@
+using Coordinator.Contracts;
+using Coordinator.Control;
+using Coordinator.Replica.State;
+using Coordinator.Tests.Silo;
+using Coordinator.Tests.State;
+
+namespace Coordinator.Tests.Control;
+
+/// <summary>Tests how coordctl lists, reruns and dismisses failed runs.</summary>
+public sealed class JobFailuresCommandTests
+{
+    private static readonly DateTimeOffset Night = new(2026, 3, 2, 2, 0, 0, TimeSpan.Zero);
+
+    [Fact]
+    public async Task Failures_are_listed_with_stack_traces_and_selected_for_a_rerun_or_a_dismissal()
+    {
+        await using StateMachineGateway group = new() { UnixMs = Night.AddDays(1).ToUnixTimeMilliseconds() };
+        JobGroup jobs = new(group.Log);
+        long session = jobs.Follow("@manual");
+        jobs.Put(session, job: "other");
+        for (int minute = 0; minute < 30; minute++)
+            jobs.Fail(session, Night.AddMinutes(minute).ToUnixTimeMilliseconds() + 7, trace: "IOException: no printer\r\n\tat Print()");
+        jobs.Fail(session, Night.ToUnixTimeMilliseconds(), "other");
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
+
+        Assert.Contains("      at Print()", (await RunAsync(silo, "failures", "--stack-traces")).Output, StringComparison.Ordinal);
+        string shown = (await RunAsync(silo, "show", JobGroup.Job)).Output;
+        Assert.Contains("unresolved failures: 30", shown, StringComparison.Ordinal);
+        Assert.Contains("next run: on request", shown, StringComparison.Ordinal);
+
+        CoordctlResult dismissed = await RunAsync(silo, "failures", "night", "--until", HumanTimeFormat.Format(Night.AddMinutes(1)), "--dismiss");
+        Assert.Contains("dismissed 2 of 2", dismissed.Error, StringComparison.Ordinal);
+        Assert.Equal(0, (await RunAsync(silo, "failures", "--rerun")).Code);
+
+        JobInfo job = jobs.Info()!;
+        Assert.Equal(jobs.Failures().Reverse().Select(failure => failure.Run.DueUnixMs), job.AlsoPending.Prepend(job.Pending).Select(run => run.DueUnixMs));
+        Assert.Equal((28, true), (job.UnresolvedFailures, jobs.Info("other")!.Pending.Rerun));
+    }
+
+    [Fact]
+    public async Task Before_the_upgrade_is_confirmed_the_commands_name_the_required_level()
+    {
+        await using StateMachineGateway group = new(state: CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: FeatureLevels.JobFailures - 1));
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
+
+        Assert.Contains("requires feature level 14", (await RunAsync(silo, "failures")).Error, StringComparison.Ordinal);
+        Assert.Contains("requires feature level 14", (await RunAsync(silo, "stop", JobGroup.Job)).Error, StringComparison.Ordinal);
+    }
+
+    private static Task<CoordctlResult> RunAsync(HttpTestSilo silo, params string[] words) =>
+        new CoordctlRunner(silo.Address.ToString().TrimEnd('/')).AskAsync(["job", .. words, "--timeout", "60s"]);
+}

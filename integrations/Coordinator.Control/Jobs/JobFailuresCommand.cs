@@ -1,0 +1,103 @@
+using System.CommandLine;
+using Coordinator.Client;
+
+namespace Coordinator.Control;
+
+/// <summary>The command that lists the unresolved failures of jobs, and reruns or dismisses them.</summary>
+internal static class JobFailuresCommand
+{
+    public static Command Build()
+    {
+        Argument<string> prefix = new("prefix")
+        {
+            DefaultValueFactory = _ => "",
+            Description = "Selects only jobs whose names begin with this prefix.",
+            CompletionSources = { NameCompletionProvider.Jobs },
+        };
+        Option<ParsedTime?> since = TimeOptionFactory.Create("--since", "Selects only runs that were due at or after this time.");
+        Option<ParsedTime?> until = TimeOptionFactory.Create("--until", "Selects only runs that were due at or before this time.");
+        Option<bool> traces = new("--stack-traces") { Description = "Prints the stack trace of each failure." };
+        Option<bool> rerun = new("--rerun") { Description = "Reruns the selected failures, except those that are already being retried." };
+        Option<bool> dismiss = new("--dismiss") { Description = "Removes the selected failures from the list without a rerun." };
+        Command command = new("failures", "Lists the unresolved failed and lost runs of all jobs, and reruns or dismisses them.")
+        {
+            prefix, since, until, traces, rerun, dismiss,
+        };
+        command.Validators.Add(parsed =>
+        {
+            if (parsed.GetValue(rerun) && parsed.GetValue(dismiss))
+                parsed.AddError("Specify either --rerun or --dismiss, but not both.");
+        });
+        command.SetAction(async (parsed, cancelled) =>
+        {
+            // The list omits the milliseconds that the due time of a manual run has.
+            long first = TimeOptionFactory.Read(parsed, since)?.ToUnixTimeSeconds() ?? 0;
+            long last = TimeOptionFactory.Read(parsed, until)?.ToUnixTimeSeconds() ?? long.MaxValue;
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            List<JobFailureDescription> failures = await client.Jobs.ListFailuresAsync(parsed.GetRequiredValue(prefix), cancelled)
+                .Where(failure => failure.Run.ScheduledFor.ToUnixTimeSeconds() is var due && first <= due && due <= last).ToListAsync(cancelled);
+            if (CommandOutputWriter.IsJson(parsed))
+                failures.ForEach(CommandOutputWriter.WriteJson);
+            else if (failures.Count == 0)
+                await Console.Error.WriteLineAsync("coordctl: no unresolved failures were found.");
+            else if (parsed.GetValue(traces))
+                failures.ForEach(WriteWithStackTrace);
+            else
+                CommandOutputWriter.WriteTable(["job", "due", "attempt", "outcome", "where", "message"], failures.Select(RowOf));
+            return parsed.GetValue(rerun)
+                ? await ChangeAsync("requested a rerun of", failures.FindAll(failure => !failure.IsRetrying), client.Jobs.RerunAsync, cancelled)
+                : parsed.GetValue(dismiss) ? await ChangeAsync("dismissed", failures, client.Jobs.DismissFailureAsync, cancelled)
+                : ExitCode.Done;
+        });
+        return command;
+    }
+
+    /// <summary>
+    /// Changes the failures of each job in the order of their due times, which is the order in which reruns start. A
+    /// rejection for one job does not affect the other jobs.
+    /// </summary>
+    private static async Task<int> ChangeAsync(
+        string done, List<JobFailureDescription> failures, Func<string, DateTimeOffset, CancellationToken, Task<bool>> change, CancellationToken cancelled)
+    {
+        int changed = 0, rejected = 0;
+        ParallelOptions options = new() { MaxDegreeOfParallelism = JobCommands.MaxConcurrentChanges, CancellationToken = cancelled };
+        await Parallel.ForEachAsync(failures.GroupBy(failure => failure.JobName), options, async (job, token) =>
+        {
+            foreach (DateTimeOffset due in job.Select(failure => failure.Run.ScheduledFor).Order())
+            {
+                try
+                {
+                    if (await change(job.Key, due, token))
+                        Interlocked.Increment(ref changed);
+                }
+                catch (CoordinatorException e) when (e.Code is ErrorCodes.PermissionDenied or ErrorCodes.TooManyWaiters or ErrorCodes.RunAlreadyStarted
+                    or ErrorCodes.RunNotDue)
+                {
+                    Interlocked.Increment(ref rejected);
+                    await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {e.Message}"));
+                }
+            }
+        });
+        await Console.Error.WriteLineAsync($"coordctl: {done} {changed} of {failures.Count} failed runs.");
+        return rejected == 0 ? ExitCode.Done : ExitCode.No;
+    }
+
+    private static void WriteWithStackTrace(JobFailureDescription failure)
+    {
+        string where = failure.Run.Instance.Length > 0 ? $" on {failure.Run.Instance}" : "";
+        string details = failure.StackTrace.Length > 0 ? failure.StackTrace : failure.Run.Message;
+        Console.WriteLine(CommandOutputWriter.Printable(
+            $"{failure.JobName}, due {HumanTimeFormat.Format(failure.Run.ScheduledFor)}, attempt {failure.Run.Attempt}{where}: {OutcomeOf(failure)}"));
+        foreach (string line in details.Replace("\t", "    ", StringComparison.Ordinal).Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries))
+            Console.WriteLine(CommandOutputWriter.Printable($"  {line}"));
+        Console.WriteLine();
+    }
+
+    private static IReadOnlyList<string> RowOf(JobFailureDescription failure) =>
+    [
+        failure.JobName, HumanTimeFormat.Format(failure.Run.ScheduledFor), $"{failure.Run.Attempt}", OutcomeOf(failure),
+        failure.Run.Instance, failure.Run.Message,
+    ];
+
+    private static string OutcomeOf(JobFailureDescription failure) => JobCommands.OutcomeOf(failure.Run) + (failure.IsRetrying ? ", retrying" : "");
+}

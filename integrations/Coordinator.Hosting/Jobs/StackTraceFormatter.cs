@@ -1,0 +1,71 @@
+using System.Text;
+using System.Text.RegularExpressions;
+using Coordinator.Contracts;
+
+namespace Coordinator.Hosting;
+
+/// <summary>
+/// Describes the exception of a failed run for the cluster's list of failures. Invariant: the cluster accepts the text,
+/// because a rejected result would turn the failed run into a lost run.
+/// </summary>
+internal static partial class StackTraceFormatter
+{
+    private const int MaxExceptions = 4;
+    private const int MaxHeaderBytes = 500;
+    private const int MaxFrameBytes = 240;
+    private const int OmissionBytes = 40;
+
+    /// <summary>Returns the exception's type, and the exception chain with its frames, outermost first.</summary>
+    /// <param name="redact">Removes secrets. It runs before any truncation, which could split a secret.</param>
+    public static (string Type, string StackTrace) Of(Exception fault, Func<string, string> redact)
+    {
+        List<Exception> chain = [];
+        for (Exception? link = fault; link is not null; link = link.InnerException)
+        {
+            if (chain.Count < MaxExceptions - 1 || link.InnerException is null)
+                chain.Add(link);
+        }
+        List<string> lines = [];
+        for (int i = 0; i < chain.Count; i++)
+        {
+            // An exception leaves the unused part of its share to the inner exceptions.
+            int share = (JobRules.MaxStackTraceBytes - lines.Sum(SizeOf)) / (chain.Count - i);
+            string header = FailureSummaryFormatter.Shorten($"{(i > 0 ? " ---> " : "")}{chain[i].GetType()}: {redact(chain[i].Message)}", MaxHeaderBytes);
+            lines.Add(header);
+            lines.AddRange(Fit(FramesOf(redact(chain[i].StackTrace ?? "")), share - SizeOf(header)));
+        }
+        return (FailureSummaryFormatter.Shorten(fault.GetType().ToString()), string.Join('\n', lines));
+    }
+
+    /// <summary>Returns the frames without directories, and without the frames of the job runner itself.</summary>
+    private static List<string> FramesOf(string stackTrace) =>
+    [
+        .. stackTrace.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+            .Where(line => !line.StartsWith("---", StringComparison.Ordinal) && !line.StartsWith("at Coordinator.Hosting.", StringComparison.Ordinal))
+            .Select(line => FailureSummaryFormatter.Shorten($"   {SourceDirectory().Replace(line, ") in ")}", MaxFrameBytes)),
+    ];
+
+    /// <summary>
+    /// Omits frames from the middle. The first frames show where the exception was thrown, often inside a library, and
+    /// the last frames show the job's own code.
+    /// </summary>
+    private static List<string> Fit(List<string> frames, int maxBytes)
+    {
+        if (frames.Sum(SizeOf) <= maxBytes)
+            return frames;
+        int first = 0, last = 0;
+        for (int left = maxBytes - OmissionBytes; ;)
+        {
+            bool isFirst = first <= last;
+            left -= SizeOf(isFirst ? frames[first] : frames[^(last + 1)]);
+            if (left < 0)
+                return [.. frames[..first], $"   ... {frames.Count - first - last} frames omitted", .. frames[^last..]];
+            (first, last) = isFirst ? (first + 1, last) : (first, last + 1);
+        }
+    }
+
+    private static int SizeOf(string line) => Encoding.UTF8.GetByteCount(line) + 1;
+
+    [GeneratedRegex(@"\) in .*[/\\]")]
+    private static partial Regex SourceDirectory();
+}
