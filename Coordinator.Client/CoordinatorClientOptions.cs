@@ -260,16 +260,11 @@ public sealed class CoordinatorClientOptions
     }
 
     /// <summary>Creates a copy of these options for a session that the user creates explicitly.</summary>
-    internal CoordinatorClientOptions ForSession(TimeSpan? ttl, string? metadata)
-    {
-        TimeSpan sessionTtl = ttl ?? SessionTtl;
-        CoordinatorClientOptions options = Copy([.. Endpoints], sessionTtl, metadata ?? ClientName, isSingleSession: true);
-        // The drift margin was chosen for the client's default session TTL. The margin can be too large if the new
-        // session has a shorter TTL.
-        if (options.DriftMargin > sessionTtl / 4)
-            options.DriftMargin = sessionTtl / 4;
-        return options.Validated();
-    }
+    internal CoordinatorClientOptions ForSession(TimeSpan? ttl, string? metadata) =>
+        Copy([.. Endpoints], ttl ?? SessionTtl, metadata ?? ClientName, isSingleSession: true).Validated();
+
+    /// <summary>Creates a copy of these options that differs only in the TTL, which the caller has validated.</summary>
+    internal CoordinatorClientOptions WithSessionTtl(TimeSpan ttl) => Copy([.. Endpoints], ttl, ClientName, IsSingleSession);
 
     private CoordinatorClientOptions Copy(string[] endpoints, TimeSpan sessionTtl, string clientName, bool isSingleSession) =>
         new()
@@ -279,7 +274,8 @@ public sealed class CoordinatorClientOptions
             ExpiresSessionsOnExit = ExpiresSessionsOnExit,
             RequestTimeout = RequestTimeout,
             DriftMarginRatio = DriftMarginRatio,
-            DriftMargin = DriftMargin,
+            // The margin was chosen for the client's own TTL, and can be too large for a shorter one.
+            DriftMargin = DriftMargin <= sessionTtl / 4 ? DriftMargin : sessionTtl / 4,
             ClientName = clientName,
             Labels = Labels,
             MaxOpenRequests = MaxOpenRequests,

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 
@@ -15,6 +16,7 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
     private int _count;
     private int? _only;
     private ClientGroupRouter? _secondary;
+    private volatile ClientGroupRouter[] _children = [];
     private bool _isDisposed;
 
     /// <summary>Creates the router without connecting.</summary>
@@ -61,21 +63,53 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
             lock (_gate)
             {
                 ObjectDisposedException.ThrowIf(_isDisposed, typeof(CoordinatorClient));
-                return _secondary ??= new ClientGroupRouter(Options, _count);
+                return _secondary ??= AddChild(Options);
             }
         }
     }
 
     /// <summary>
-    /// Notifies the client's secondary sessions (<see cref="Secondary"/>) when the client starts or finishes revoking a
-    /// write that its caller stopped waiting for. The secondary sessions must not release a lock while the cluster can
+    /// Creates a further set of sessions and connections, which is disposed with this instance at the latest.
+    /// </summary>
+    public ClientGroupRouter AddChild(CoordinatorClientOptions options)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, typeof(CoordinatorClient));
+            ClientGroupRouter child = new(options, _count);
+            _children = [.. _children, child];
+            return child;
+        }
+    }
+
+    /// <summary>Closes the sessions and connections that <see cref="AddChild"/> created.</summary>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
+    public async Task RemoveChildAsync(ClientGroupRouter child)
+    {
+        await child.DisposeAsync().ConfigureAwait(false);
+        lock (_gate)
+            _children = Array.FindAll(_children, other => other != child);
+    }
+
+    /// <summary>Opens the session in the group of <paramref name="name"/>, unless that session is open.</summary>
+    /// <returns>A token that is canceled when the session is lost or closed.</returns>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
+    public async Task<CancellationToken> OpenSessionAsync(string name, CancellationToken cancellationToken)
+    {
+        CallResult completion = await RunAsync(new OpenSessionOperation(), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false);
+        return ((LostTokenMonitor)((CallResult.Opened)completion).Session.Monitor!).IsolatedLostToken;
+    }
+
+    /// <summary>
+    /// Notifies the client's further sessions (<see cref="AddChild"/>) when the client starts or finishes revoking a
+    /// write that its caller stopped waiting for. Those sessions must not release a lock while the cluster can
     /// still apply that write (safety rule 30). The client loop calls this method before completing the task of the
     /// write.
     /// </summary>
     public void ShareRevocation(int group, ClientEffect.RevocationChanged change)
     {
-        if (Volatile.Read(ref _secondary) is { } beside)
-            Volatile.Read(ref beside._runtimes).ElementAtOrDefault(group)?.Loop.Post(new ClientLoopInput(ClientLoopInputKind.Revocation, Revocation: change));
+        foreach (ClientGroupRouter child in _children)
+            Volatile.Read(ref child._runtimes).ElementAtOrDefault(group)?.Loop.Post(new ClientLoopInput(ClientLoopInputKind.Revocation, Revocation: change));
     }
 
     /// <summary>
@@ -145,9 +179,8 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
             _isDisposed = true;
             runtimes = _runtimes;
         }
-        IEnumerable<IAsyncDisposable> parts = runtimes.OfType<GroupClient>();
-        await Task.WhenAll((_secondary is { } beside ? parts.Append(beside) : parts).Select(part => part.DisposeAsync().AsTask()))
-            .ConfigureAwait(false);
+        IEnumerable<IAsyncDisposable> parts = [.. runtimes.OfType<GroupClient>(), .. _children];
+        await Task.WhenAll(parts.Select(part => part.DisposeAsync().AsTask())).ConfigureAwait(false);
     }
 
     private GroupClient Route(ClientOperation operation, GroupRoutingKey scope)

@@ -36,6 +36,9 @@ internal static class PackagePrograms
             case ("abandon", [var silo, var name]):
                 AbandoningHolder.RunAsync(silo, name).GetAwaiter().GetResult();
                 return true;
+            case (JobAvailabilityTests.Program, [var connectionString, var folder, var connections]):
+                JobAvailabilityTests.RunUntilKilledAsync(connectionString, folder, connections).GetAwaiter().GetResult();
+                return true;
             case ("return", [var connectionString, var folder]):
                 AbandoningHolder.ReturnFromMainAsync(connectionString, folder).GetAwaiter().GetResult();
                 return true;

@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Hosting;
 
 /// <summary>Options that control the leader services, partitioned services and jobs of this instance.</summary>
@@ -25,4 +27,15 @@ public sealed class BackgroundWorkOptions
     /// Up to a quarter of the limit is reserved for jobs that have no run in progress.
     /// </remarks>
     public int MaxConcurrentRuns { get; set; } = 20;
+
+    /// <summary>Gets or sets the <see cref="ScheduledJobOptions.SessionTtl"/> of the jobs that set none.</summary>
+    /// <value>
+    /// From 0.5 seconds to one day. The default is <see langword="null"/>, which runs jobs in the client's session.
+    /// </value>
+    /// <remarks>The option does not apply to leader services, partitioned services or startup tasks.</remarks>
+    public TimeSpan? SessionTtl { get; set; }
+
+    internal static string SessionTtlRange => $"from {DurationFormat.Of(Limits.TtlMin)} to {DurationFormat.Of(Limits.TtlMax)}";
+
+    internal static bool IsValidSessionTtl(TimeSpan? ttl) => ttl is null || (ttl >= Limits.TtlMin && ttl <= Limits.TtlMax);
 }

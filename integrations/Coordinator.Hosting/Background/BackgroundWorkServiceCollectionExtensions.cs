@@ -41,6 +41,9 @@ public static class BackgroundWorkServiceCollectionExtensions
         services.AddOptions<BackgroundWorkOptions>().Validate(
             options => options.MaxConcurrentRuns is >= 1 and <= MaxConcurrentRuns,
             $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.MaxConcurrentRuns)} must be from 1 to {MaxConcurrentRuns}.");
+        services.AddOptions<BackgroundWorkOptions>().Validate(
+            options => BackgroundWorkOptions.IsValidSessionTtl(options.SessionTtl),
+            $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.SessionTtl)} must be {BackgroundWorkOptions.SessionTtlRange}.");
         services.TryAddSingleton(_ => new TenantDbContextRegistry());
         services.TryAddScoped(_ => new WorkContextResolutionTracker());
         services.TryAddScoped(scope =>

@@ -11,6 +11,7 @@ internal sealed class EffectiveBackgroundWorkOptions : IDisposable
     private readonly ILogger _log;
     private readonly ReloadingOptionsMonitor<BackgroundWorkOptions> _options;
     private volatile Period _period = new(IsEnabled: true);
+    private volatile BackgroundWorkOptions _current = new();
 
     public EffectiveBackgroundWorkOptions(IServiceProvider services, ILogger log)
     {
@@ -21,7 +22,12 @@ internal sealed class EffectiveBackgroundWorkOptions : IDisposable
     /// <summary>Occurs after <see cref="IsEnabled"/> has changed. Handlers must not block.</summary>
     public event Action? Changed;
 
+    /// <summary>Occurs after <see cref="SessionTtl"/> has changed.</summary>
+    public event Action? SessionTtlChanged;
+
     public bool IsEnabled => _period.IsEnabled;
+
+    public TimeSpan? SessionTtl => _current.SessionTtl;
 
     /// <summary>The limit on the job runs of this instance.</summary>
     public FairConcurrencyLimiter Runs { get; } = new(1);
@@ -47,6 +53,8 @@ internal sealed class EffectiveBackgroundWorkOptions : IDisposable
     private void Apply(BackgroundWorkOptions options)
     {
         Runs.SetLimit(options.MaxConcurrentRuns);
+        if (Interlocked.Exchange(ref _current, options).SessionTtl != options.SessionTtl)
+            SessionTtlChanged?.Invoke();
         Period previous = _period;
         if (options.Enabled == previous.IsEnabled)
             return;

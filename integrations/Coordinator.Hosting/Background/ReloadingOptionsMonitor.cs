@@ -54,7 +54,8 @@ internal sealed class ReloadingOptionsMonitor<T> : IDisposable
             subscription.Dispose();
     }
 
-    private void Reload()
+    /// <summary>Creates and applies the options again.</summary>
+    public void Reload()
     {
         lock (_gate)
         {

@@ -19,6 +19,7 @@ internal sealed class JobExecution(
     private readonly JobRun _run = start.Run;
     private readonly CancellationTokenSource _stop = new();
     private readonly long _began = time.GetTimestamp();
+    private readonly TaskCompletionSource _stopsInOutage = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile StopReason _reason;
 
     /// <summary>The job's options when the run started. A reload affects only later runs.</summary>
@@ -66,7 +67,7 @@ internal sealed class JobExecution(
             JobTelemetry.End(execution.Span, _run, time.GetElapsedTime(_began), result);
             execution.Dispose();
             result.TookUs = Math.Max(1, (long)Duration().TotalMicroseconds);
-            await _run.EndAsync(result);
+            await await Task.WhenAny(_run.EndAsync(result), _stopsInOutage.Task);
         }
     }
 
@@ -76,6 +77,14 @@ internal sealed class JobExecution(
     {
         if (isTimeShort || Options.OnStop == StoppedInstance.HandOver)
             Stop(StopReason.Instance);
+        // A run with its own session must not delay a shutdown during an outage for longer than any other run.
+        state.ClientSessionLost.UnsafeRegister(
+            _ =>
+            {
+                Stop(StopReason.Instance);
+                _stopsInOutage.TrySetResult();
+            },
+            null);
     }
 
     /// <summary>Logs that the run ignored its cancellation and that the host cannot wait any longer.</summary>

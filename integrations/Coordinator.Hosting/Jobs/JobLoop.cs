@@ -14,8 +14,8 @@ namespace Coordinator.Hosting;
 /// <param name="runs">The limit on the runs of all jobs of this instance.</param>
 /// <param name="execute">Executes a granted run. The returned task completes when the run has ended.</param>
 internal sealed class JobLoop(
-    LocalJobState state, CoordinatorClient client, JobRegistrar followers, FairConcurrencyLimiter runs, Func<GrantedJobRun, Task> execute, TimeProvider time,
-    ILogger log)
+    LocalJobState state, CoordinatorClient client, JobRegistrar followers, JobRunSession session, FairConcurrencyLimiter runs,
+    Func<GrantedJobRun, Task> execute, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(15);
@@ -50,7 +50,9 @@ internal sealed class JobLoop(
             Task changed = state.Changed;
             try
             {
-                if (state.IsEnabled)
+                if (state.IsEnabled && !session.IsReady)
+                    await session.UpdateAsync(stopping);
+                else if (state.IsEnabled)
                     await (followers.IsFollowing(state) ? StepAsync(changed, stopping) : RegisterAsync(stopping));
                 else if (await TryUnregisterAsync(stopping) && TryRetire?.Invoke() == true)
                     return;
@@ -74,6 +76,8 @@ internal sealed class JobLoop(
         // A run in progress still needs the job's updates, so the registration ends after the run.
         bool isRunning = state.RunsLocally;
         bool isUnregistered = !isRunning && await followers.TryUnregisterAsync(client.Jobs, state, stopping);
+        if (!isRunning)
+            await session.CloseAsync();
         if (!isRunning && !isUnregistered && !_hasLoggedRegistered)
         {
             _hasLoggedRegistered = true;
@@ -201,7 +205,7 @@ internal sealed class JobLoop(
         }
     }
 
-    private bool CanRequest(NextJobAction step) => step.Due is not null && state.IsEnabled && followers.IsFollowing(state);
+    private bool CanRequest(NextJobAction step) => step.Due is not null && state.IsEnabled && followers.IsFollowing(state) && session.IsReady;
 
     private async Task ReportDueTimesAsync(CancellationToken withdrawn, CancellationToken stopping)
     {
@@ -257,7 +261,7 @@ internal sealed class JobLoop(
         JobRun? run;
         try
         {
-            run = await client.Jobs.TryStartAsync(state.Name, start, state.Schedule.InZone(due), step.Attempt, state.Partition?.Name, state.Options.LockDelay);
+            run = await session.Jobs.TryStartAsync(state.Name, start, state.Schedule.InZone(due), step.Attempt, state.Partition?.Name, state.Options.LockDelay);
         }
         catch (CoordinatorException e) when (IsStaleJobState(e.Code))
         {

@@ -22,9 +22,14 @@ internal sealed class JobOptionsApplier : IDisposable
     public JobOptionsApplier(string name, IServiceProvider services, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log)
     {
         (_name, _work, _time, _log) = (name, work, time, log);
+        TimeSpan? defaultTtl = work.SessionTtl;
         _options = new(services, name, $"job \"{name}\"", Apply, log);
         work.Changed += ApplyBackgroundWork;
+        work.SessionTtlChanged += _options.Reload;
         ApplyBackgroundWork();
+        // The default might have changed before the subscription.
+        if (work.SessionTtl != defaultTtl)
+            _options.Reload();
     }
 
     public LocalJobState State => _state!;
@@ -32,6 +37,7 @@ internal sealed class JobOptionsApplier : IDisposable
     public void Dispose()
     {
         _work.Changed -= ApplyBackgroundWork;
+        _work.SessionTtlChanged -= _options.Reload;
         _options.Dispose();
     }
 
@@ -45,6 +51,7 @@ internal sealed class JobOptionsApplier : IDisposable
     {
         if (_state is not null && options.ClientKey != _state.Options.ClientKey)
             throw new OptionsValidationException(_name, typeof(ScheduledJobOptions), [$"Changing {nameof(options.ClientKey)} requires a restart."]);
+        options.SessionTtl ??= _work.SessionTtl;
         JobSchedule schedule = options.ParseSchedule(_name);
         if (_state is null || _state.Options.Enabled != options.Enabled || (options.Enabled && _state.Schedule.Text != schedule.Text))
             Log(options, schedule);

@@ -25,6 +25,7 @@ internal sealed class JobRunner(
     private readonly ConcurrentDictionary<JobExecution, Task> _runs = new();
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly List<JobOptionsApplier> _settings = [];
+    private readonly JobRunSessionPool _sessions = new();
     private readonly Lock _gate = new();
     private long _stoppingSince;
     private ITimer? _cancelRuns;
@@ -163,7 +164,7 @@ internal sealed class JobRunner(
         ILogger jobLog = state.Partition?.Log ?? log;
         CoordinatorClient client = services.GetCoordinatorClient(state.Options.ClientKey);
         JobLoop loop = new(
-            state, client, followers, work.Runs,
+            state, client, followers, new JobRunSession(state, client, _sessions), work.Runs,
             start => ExecuteAsync(new JobExecution(state, start, job.Create, scopes, time, jobLog)), time, jobLog)
         {
             TryRetire = tryRetire,

@@ -40,6 +40,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     private DateTimeOffset _startedUpTo;
     private DateTimeOffset _notBefore;
     private (long Token, DateTimeOffset? At)? _lastEnd;
+    private JobRunInfo? _lastLost;
     private DateTimeOffset? _succeededAt;
     private (long Version, DateTimeOffset At) _scheduleSince;
     private long _unknownUntilMs;
@@ -53,6 +54,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     private DateTimeOffset _latestOwn;
     private bool _isClockCorrected;
     private (long First, long Last) _queued;
+    private CancellationToken _clientSessionLost;
 
     public string Name { get; } = name;
 
@@ -102,6 +104,24 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
 
     /// <summary>The session in which this instance registered the job, or 0 if there is none.</summary>
     public long Session { get; set; }
+
+    /// <summary>
+    /// If the job's runs have their own session, a token that is canceled when the client's session is lost. That loss
+    /// reveals an outage long before a run is lost.
+    /// </summary>
+    public CancellationToken ClientSessionLost
+    {
+        get
+        {
+            lock (_gate)
+                return _clientSessionLost;
+        }
+        set
+        {
+            lock (_gate)
+                _clientSessionLost = value;
+        }
+    }
 
     /// <summary>A task that completes at the next change to this state.</summary>
     public Task Changed
@@ -218,6 +238,9 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
             // If that clock was far ahead and this instance did not see the run end, the end time is unknown.
             if (info.Runs is [var last, ..] && last.Token != _lastEnd?.Token)
                 _lastEnd = (last.Token, EndOf(last) - now > MaxClockSkew && before is null ? null : Earlier(EndOf(last), now));
+            // An update contains only the latest past run, and the restart of a lost run replaces it.
+            if (info.Runs is [{ Outcome: RunOutcome.Lost } lost, ..])
+                _lastLost = lost;
             if (info.Runs is [{ Outcome: RunOutcome.Succeeded }, ..] && _lastEnd?.At is { } ended)
                 _succeededAt = ended;
             else if (info.LastSuccessUs >= 0)
@@ -474,6 +497,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
             IsRunning = info.Run is not null,
             Queued = [TimeOf(info.QueuedDueUnixMs), TimeOf(_queued.Last)],
             FreeSince = _lastEnd?.At,
+            LostRun = Options.SessionTtl is not null && _lastLost is { } lost ? (TimeOf(lost.StartedUnixMs), EndOf(lost)) : null,
             Waiting = info.Pending is null ? [] : [.. info.AlsoPending.Prepend(info.Pending).Select(pending => AttemptOf(pending, reportedAt))],
         };
     }

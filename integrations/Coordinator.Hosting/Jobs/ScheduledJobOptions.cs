@@ -123,6 +123,21 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, ISupportsDeferred
     /// <remarks>The delay lets a failed instance's last writes finish. It does not apply to an orderly stop.</remarks>
     public TimeSpan LockDelay { get; set; }
 
+    /// <summary>
+    /// Gets or sets how long a run keeps its lock without contact with the cluster, for example during a database
+    /// failover. The runs then use a session of their own.
+    /// </summary>
+    /// <value>
+    /// From 0.5 seconds to one day. The default is <see langword="null"/>, which uses
+    /// <see cref="BackgroundWorkOptions.SessionTtl"/>, or the client's session if that option is not set either.
+    /// </value>
+    /// <remarks>
+    /// A run outlasts an outage of up to two thirds of this time. After an undetected crash, the job is blocked for up
+    /// to this time. After data loss, the grace period for all locks also lasts this long. Locks that the run acquires
+    /// through the client keep the client's TTL.
+    /// </remarks>
+    public TimeSpan? SessionTtl { get; set; }
+
     internal BackgroundWorkScopeCallbacks Scopes { get; } = new();
 
     internal PartitionSourceType? PartitionSource { get; private set; }
@@ -187,6 +202,8 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, ISupportsDeferred
         }
         if (LockDelay < TimeSpan.Zero || LockDelay > Limits.LockDelayMax)
             yield return $"{nameof(LockDelay)} is {DurationFormat.Of(LockDelay)}, but must be from 0 to 1 minute.";
+        if (!BackgroundWorkOptions.IsValidSessionTtl(SessionTtl))
+            yield return $"{nameof(SessionTtl)} is {DurationFormat.Of(SessionTtl!.Value)}, but must be {BackgroundWorkOptions.SessionTtlRange}.";
         if (PartitionSourceType.FindIntervalProblem(PartitionRefreshInterval) is { } interval)
             yield return interval;
     }

@@ -24,8 +24,14 @@ internal static class JobRunPlanner
         DateTimeOffset? due = job.IsPaused ? null : FindDue(timeline, rules, job, now);
         PendingJobAttempt[] waiting = [.. job.Waiting.Where(one => one.IsManual || !job.IsPaused)];
         // A pending run and a scheduled run can both be due. Normally the run with the later due time starts, and the
-        // cluster drops the other one unless it is a rerun. With MissedRuns.RunAll, the earlier run starts first.
-        PendingJobAttempt[] preceding = [.. waiting.Where(one => due is null || (rules.OnMissedRuns == MissedRuns.RunAll ? one.Due <= due : one.Due >= due))];
+        // cluster drops the other one unless it is a rerun. With MissedRuns.RunAll, the earlier run starts first. The
+        // restart of a lost run also precedes a run that was delayed by that loss.
+        PendingJobAttempt[] preceding =
+        [
+            .. waiting.Where(one => due is null || (rules.OnMissedRuns == MissedRuns.RunAll
+                ? one.Due <= due
+                : one.Due >= due || (one.NotBefore <= now && job.WasDuringLostRun(due.Value)))),
+        ];
         if (preceding.Where(one => one.NotBefore <= now).MinBy(one => one.Due) is { } first)
             return new NextJobAction(first.Due, now, first.Attempt, timeline.After(Later(first.Due, now))) { Waiting = first };
         // The retry delay of a rerun does not hold up the schedule.
@@ -51,7 +57,7 @@ internal static class JobRunPlanner
         if (rules.OnMissedRuns == MissedRuns.RunAll)
             return timeline.After(floor) is { } first && first <= now ? first : null;
         DateTimeOffset? last = timeline.UpTo(now);
-        if (last is null || last <= floor)
+        if (last is null || last <= (job.WasDuringLostRun(last.Value) ? job.DueAfter : floor))
             return null;
         return rules.OnMissedRuns == MissedRuns.Skip && !job.Queued.Contains(last.Value) && now - Later(last.Value, job.FreeSince) > OnTime ? null : last;
     }
@@ -115,11 +121,19 @@ internal sealed record ClusterJobState
     /// </summary>
     public DateTimeOffset? FreeSince { get; init; }
 
+    /// <summary>
+    /// The latest lost run, if the job has its own TTL. Such a run blocks its job for minutes after its instance has
+    /// died, so a due time in that period does not count as an overlap.
+    /// </summary>
+    public (DateTimeOffset Start, DateTimeOffset End)? LostRun { get; init; }
+
     /// <summary>The due times that an instance found in time but had no slot for. They can start late.</summary>
     public IReadOnlyList<DateTimeOffset> Queued { get; init; } = [];
 
     /// <summary>The pending retries, reruns and manually requested runs.</summary>
     public IReadOnlyList<PendingJobAttempt> Waiting { get; init; } = [];
+
+    public bool WasDuringLostRun(DateTimeOffset due) => LostRun?.Start <= due && due <= LostRun?.End;
 }
 
 /// <summary>An attempt that waits in the cluster for an instance to start it.</summary>
