@@ -41,6 +41,9 @@ internal sealed class JobRunner(
             JobOptionsApplier settings = new(job.Name, services, work, time, log);
             _settings.Add(settings);
             settings.State.Options.Scopes.Check(scopes);
+            // A job that this instance does not run can depend on services that only other instances register.
+            if (settings.State.IsEnabled)
+                job.Check?.Invoke(services);
             // Resolve the client now, so that a missing registration fails the host's startup.
             CoordinatorClient client = services.GetCoordinatorClient(settings.State.Options.ClientKey);
             work.Runs.AddGroup(job.Name);

@@ -44,7 +44,7 @@ public static class ScheduledJobServiceCollectionExtensions
         where TJob : ScheduledJob
     {
         ArgumentNullException.ThrowIfNull(configure);
-        return Add<TJob>(services, name, null, configure);
+        return AddClass(services, typeof(TJob), name, null, configure);
     }
 
     /// <summary>
@@ -75,12 +75,144 @@ public static class ScheduledJobServiceCollectionExtensions
         where TJob : ScheduledJob
     {
         ArgumentNullException.ThrowIfNull(section);
-        return Add<TJob>(services, name, section, configure);
+        return AddClass(services, typeof(TJob), name, section, configure);
     }
 
-    private static IServiceCollection Add<TJob>(
-        IServiceCollection services, string name, IConfigurationSection? section, Action<ScheduledJobOptions>? configure)
-        where TJob : ScheduledJob
+    /// <summary>Registers a job whose class is known only at run time, for example from an assembly scan.</summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="jobType">A class that derives from <see cref="ScheduledJob"/>.</param>
+    /// <param name="name">
+    /// The name of the job and of the lock that its runs hold, such as <c>billing/nightly</c>.
+    /// </param>
+    /// <param name="configure">
+    /// A callback that sets the options. It must set <see cref="ScheduledJobOptions.Schedule"/>.
+    /// </param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="name"/> is invalid or is already used by another job, or <paramref name="jobType"/> is not
+    /// a job class.
+    /// </exception>
+    public static IServiceCollection AddScheduledJob(this IServiceCollection services, Type jobType, string name, Action<ScheduledJobOptions> configure)
+    {
+        ArgumentNullException.ThrowIfNull(configure);
+        return AddClass(services, Validate(jobType), name, null, configure);
+    }
+
+    /// <summary>Registers a job whose class is known only at run time, with options from configuration.</summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="jobType">A class that derives from <see cref="ScheduledJob"/>.</param>
+    /// <param name="name">
+    /// The name of the job and of the lock that its runs hold, such as <c>billing/nightly</c>.
+    /// </param>
+    /// <param name="section">
+    /// The section that contains the <see cref="ScheduledJobOptions"/> by property name. Unknown keys are rejected.
+    /// Changes take effect without a restart, except for <see cref="ScheduledJobOptions.ClientKey"/>.
+    /// </param>
+    /// <param name="configure">An optional callback that runs each time after the section has been applied.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="name"/> is invalid or is already used by another job, or <paramref name="jobType"/> is not
+    /// a job class.
+    /// </exception>
+    public static IServiceCollection AddScheduledJob(
+        this IServiceCollection services, Type jobType, string name, IConfigurationSection section, Action<ScheduledJobOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(section);
+        return AddClass(services, Validate(jobType), name, section, configure);
+    }
+
+    /// <summary>
+    /// Registers a delegate that runs on a schedule. Each run executes on one of the instances that register the same
+    /// name.
+    /// </summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="name">
+    /// The name of the job and of the lock that its runs hold, such as <c>billing/nightly</c>.
+    /// </param>
+    /// <param name="schedule">The <see cref="ScheduledJobOptions.Schedule"/>, such as <c>0 2 * * *</c>.</param>
+    /// <param name="run">
+    /// The work of a run, which can be synchronous or return a <see cref="Task"/> or <see cref="ValueTask"/>. A
+    /// <see cref="Client.JobRun"/> parameter receives the run, and a <see cref="CancellationToken"/> parameter receives
+    /// the run's cancellation token. All other parameters are services from the run's scope.
+    /// </param>
+    /// <param name="configure">An optional callback that sets further options.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="name"/> is invalid or is already used by another job, or the end of <paramref name="run"/>
+    /// cannot be awaited.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// builder.Services.AddScheduledJob("cleanup", "0 2 * * *", (ShopContext shop, CancellationToken stopping) =&gt;
+    ///     shop.Carts.Where(cart =&gt; cart.IsAbandoned).ExecuteDeleteAsync(stopping));
+    /// </code>
+    /// </example>
+    public static IServiceCollection AddScheduledJob(
+        this IServiceCollection services, string name, string schedule, Delegate run, Action<ScheduledJobOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(schedule);
+        return AddDelegate(services, name, run, null, options =>
+        {
+            options.Schedule = schedule;
+            configure?.Invoke(options);
+        });
+    }
+
+    /// <summary>Registers a delegate that runs on a schedule, with options from a configuration section.</summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="name">
+    /// The name of the job and of the lock that its runs hold, such as <c>billing/nightly</c>.
+    /// </param>
+    /// <param name="section">
+    /// The section that contains the <see cref="ScheduledJobOptions"/> by property name. Unknown keys are rejected.
+    /// Changes take effect without a restart, except for <see cref="ScheduledJobOptions.ClientKey"/>.
+    /// </param>
+    /// <param name="run">
+    /// The work of a run, which can be synchronous or return a <see cref="Task"/> or <see cref="ValueTask"/>. A
+    /// <see cref="Client.JobRun"/> parameter receives the run, and a <see cref="CancellationToken"/> parameter receives
+    /// the run's cancellation token. All other parameters are services from the run's scope.
+    /// </param>
+    /// <param name="configure">An optional callback that runs each time after the section has been applied.</param>
+    /// <returns>The service collection, so that calls can be chained.</returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="name"/> is invalid or is already used by another job, or the end of <paramref name="run"/>
+    /// cannot be awaited.
+    /// </exception>
+    public static IServiceCollection AddScheduledJob(
+        this IServiceCollection services, string name, IConfigurationSection section, Delegate run, Action<ScheduledJobOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(section);
+        return AddDelegate(services, name, run, section, configure);
+    }
+
+    private static Type Validate(Type jobType)
+    {
+        ArgumentNullException.ThrowIfNull(jobType);
+        return jobType.IsSubclassOf(typeof(ScheduledJob)) && !jobType.ContainsGenericParameters
+            ? jobType
+            : throw new ArgumentException(
+                $"{jobType} is not a job class. Pass a class that derives from {nameof(ScheduledJob)} and has no open type parameters, or a delegate.",
+                nameof(jobType));
+    }
+
+    private static IServiceCollection AddClass(
+        IServiceCollection services, Type jobType, string name, IConfigurationSection? section, Action<ScheduledJobOptions>? configure)
+    {
+        Add(services, name, provider => (ScheduledJob)provider.GetRequiredService(jobType), section, configure).TryAddScoped(jobType);
+        return services;
+    }
+
+    private static IServiceCollection AddDelegate(
+        IServiceCollection services, string name, Delegate run, IConfigurationSection? section, Action<ScheduledJobOptions>? configure)
+    {
+        ArgumentNullException.ThrowIfNull(run);
+        DelegateJobFactory jobs = new(name, run);
+        return Add(services, name, jobs.Create, section, configure, jobs.Check);
+    }
+
+    private static IServiceCollection Add(
+        IServiceCollection services, string name, Func<IServiceProvider, ScheduledJob> create, IConfigurationSection? section,
+        Action<ScheduledJobOptions>? configure, Action<IServiceProvider>? check = null)
     {
         ArgumentNullException.ThrowIfNull(services);
         if (ResourceName.Problem(name) is { } problem)
@@ -94,8 +226,7 @@ public static class ScheduledJobServiceCollectionExtensions
         if (configure is not null)
             options.Configure(configure);
         services.AddSingleton<IValidateOptions<ScheduledJobOptions>>(new JobOptionsValidator(name, section?.Path));
-        services.AddSingleton(new JobDefinition(name, provider => provider.GetRequiredService<TJob>()));
-        services.TryAddScoped<TJob>();
+        services.AddSingleton(new JobDefinition(name, create, check));
         services.AddBackgroundWork();
         services.TryAddSingleton<LocalJobRegistry>();
         if (DesignTimeDetector.IsActive)
