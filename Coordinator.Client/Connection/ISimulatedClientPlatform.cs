@@ -34,10 +34,11 @@ internal interface ISimulatedClientPlatform
     void End();
 
     /// <summary>
-    /// Marks the calling flow as application work that skipped time waits for, until the result is disposed.
+    /// Marks the calling flow as application work that simulated time waits for, until the result is disposed.
     /// </summary>
     /// <param name="description">Identifies the work, as the subject of a sentence.</param>
-    IDisposable BeginWork(string description);
+    /// <param name="isFinite">Whether the work is expected to finish, unlike a service that can idle forever.</param>
+    IDisposable BeginWork(string description, bool isFinite = true);
 
     /// <summary>Records that the calling flow's work awaits the cluster until the result is disposed.</summary>
     IDisposable? BeginClusterWait();

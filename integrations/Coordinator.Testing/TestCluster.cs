@@ -83,6 +83,11 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     /// The method waits up to <see cref="TestClusterOptions.InactivityTimeout"/> for running code and synchronous I/O.
     /// It does not wait for a thread that sleeps, or that waits for a task or a lock. Code that a timer calls directly
     /// always runs to completion, because it runs on the thread that advances time.
+    /// <para>
+    /// The method also waits for the Npgsql and <c>HttpClient</c> requests of jobs, leader services, partitions,
+    /// partition sources and startup tasks. If such work stays busy for longer than the timeout, the method names the
+    /// work on the standard error stream and no longer waits for it.
+    /// </para>
     /// </remarks>
     /// <param name="by">The time to advance. With zero, the method only waits for pending work.</param>
     /// <returns>A task that completes when the time has elapsed and all due work is done.</returns>
@@ -103,9 +108,8 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     /// Every application timer fires. No session expires during skipped time. Events that the cluster schedules itself,
     /// such as the retry of a job, are postponed. To test the loss of locks, use <see cref="AdvanceAsync"/>.
     /// <para>
-    /// Before each step, the method waits until every job run and call of a partition source has finished, or awaits
-    /// simulated time or the cluster. If that takes longer than <see cref="TestClusterOptions.InactivityTimeout"/>, the
-    /// method names the job on the standard error stream and no longer waits for that run.
+    /// Before each step, the method waits like <see cref="AdvanceAsync"/>. It also waits until every job run and call
+    /// of a partition source has finished, or awaits simulated time or the cluster.
     /// </para>
     /// </remarks>
     /// <param name="by">The time to skip.</param>

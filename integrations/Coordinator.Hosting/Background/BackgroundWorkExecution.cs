@@ -15,6 +15,7 @@ internal sealed class BackgroundWorkExecution : IDisposable
     private static readonly Func<ILogger, string, string?, long, IDisposable?> BeginLogScope =
         LoggerMessage.DefineScope<string, string?, long>("Work:{Work} Partition:{Partition} FencingToken:{FencingToken}");
 
+    private readonly string _kind;
     private readonly WorkContext _context;
     private readonly HoldingHandle _held;
     private readonly ILogger _log;
@@ -23,7 +24,7 @@ internal sealed class BackgroundWorkExecution : IDisposable
     /// <param name="kind">The first word of the span's name.</param>
     public BackgroundWorkExecution(string kind, string name, string? partition, HoldingHandle held, ILogger log)
     {
-        (_context, _held, _log) = (new WorkContext(name, partition, held.FencingToken), held, log);
+        (_kind, _context, _held, _log) = (kind, new WorkContext(name, partition, held.FencingToken), held, log);
         _logScope = BeginLogScope(log, name, partition, held.FencingToken);
         CallListeners(() => Span = Source.StartActivity($"{kind} {name}"));
         Span?.SetTag("coordinator.work", name).SetTag("coordinator.partition", partition).SetTag("coordinator.token", held.FencingToken);
@@ -37,6 +38,9 @@ internal sealed class BackgroundWorkExecution : IDisposable
         IServiceScopeFactory scopes, BackgroundWorkScopeCallbacks guards, Func<IServiceProvider, TWork> create, Func<TWork, Task> run,
         CancellationToken stopping)
     {
+        // The job's loop already tracks a run, as work that is expected to finish.
+        using IDisposable? tracked = _held is JobRun ? null : _held.Runtime?.Platform?.BeginWork(
+            $"The {_kind} work \"{_held.Name}\" with token {_held.FencingToken}", isFinite: false);
         try
         {
             await using AsyncServiceScope scope = _context.CreateAsyncScope(scopes);

@@ -215,18 +215,18 @@ ISimulatedClientPlatform
         activity.End();
     }
 
-    public IDisposable BeginWork(string description)
+    public IDisposable BeginWork(string description, bool isFinite = true)
     {
         // The threads that continue the work after its I/O must count as the test's, even in a shared host.
         activity.Enter();
-        return time.Work.Begin(description, () =>
+        return time.Work.Begin(description, isFinite, () =>
         {
             lock (_gate)
                 return _pausedAt is not null;
         });
     }
 
-    public IDisposable? BeginClusterWait() => ApplicationWorkTracker.BeginWait();
+    public IDisposable? BeginClusterWait() => TrackedWork.Current?.BeginWait();
 
     public void Started(ClientLoop loop)
     {

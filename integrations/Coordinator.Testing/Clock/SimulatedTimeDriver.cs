@@ -53,27 +53,27 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
 
     private void MoveUntil(DateTimeOffset end)
     {
-        SynchronizationContext? context = null;
+        Action settle = CreateSettle(context: null, awaitsEnd: false);
         while (!_isDisposed && time.GetUtcNow() < end)
         {
             // Sleep while the test is advancing time itself or no timer is due.
-            if (IsAdvancing || !MoveOn(end, ref context))
+            if (IsAdvancing || !MoveOn(end, settle))
                 Thread.Sleep(PollInterval);
         }
     }
 
     /// <summary>Advances to the next timer.</summary>
     /// <returns><see langword="false"/> if no timer is due by <paramref name="end"/>.</returns>
-    private bool MoveOn(DateTimeOffset end, ref SynchronizationContext? context)
+    private bool MoveOn(DateTimeOffset end, Action settle)
     {
         lock (_oneAtATime)
         {
-            Settle(ref context);
+            settle();
             if (_isDisposed || time.NextDue() is not { } due || due > end)
                 return false;
             TimeSpan step = due - time.GetUtcNow();
             time.Advance(step > TimeSpan.Zero ? step : TimeSpan.Zero);
-            Settle(ref context);
+            settle();
             return true;
         }
     }
@@ -84,7 +84,7 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
     /// Advances time like <see cref="AdvanceAsync"/>, but skips the gaps between the application's timers. Application
     /// code observes the skipped time, and the cluster does not.
     /// </summary>
-    public Task SkipAsync(TimeSpan by) => RunAsync(settle => Skip(by, () => time.Work.WaitUntilIdle(settle, _runningTimeout)));
+    public Task SkipAsync(TimeSpan by) => RunAsync(settle => Skip(by, settle), awaitsEnd: true);
 
     /// <summary>
     /// Runs the actions in order without advancing simulated time. After each action, it waits until the work that the
@@ -103,7 +103,8 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
 
     /// <summary>Runs work on a dedicated thread.</summary>
     /// <param name="work">Receives a callback that waits until all triggered work is idle.</param>
-    private Task RunAsync(Action<Action> work)
+    /// <param name="awaitsEnd">Whether the callback also waits for job runs to finish.</param>
+    private Task RunAsync(Action<Action> work, bool awaitsEnd = false)
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
         SynchronizationContext? context = TrackingSynchronizationContext.OfFramework;
@@ -111,7 +112,8 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
         activity.Note();
         Interlocked.Increment(ref _waiting);
         activity.ExcludeCurrentThread();
-        activity.Queued.Start(new Thread(() => Run(() => work(() => Settle(ref context)), done)) { IsBackground = true, Name = "Coordinator test time" });
+        Action settle = CreateSettle(context, awaitsEnd);
+        activity.Queued.Start(new Thread(() => Run(() => work(settle), done)) { IsBackground = true, Name = "Coordinator test time" });
         return done.Task;
     }
 
@@ -163,6 +165,10 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
             settle();
         }
     }
+
+    /// <summary>Returns a callback that waits for the test's threads and for the I/O of application work.</summary>
+    private Action CreateSettle(SynchronizationContext? context, bool awaitsEnd) =>
+        () => time.Work.WaitUntilIdle(() => Settle(ref context), awaitsEnd, _runningTimeout);
 
     /// <summary>Waits until no work is running or queued.</summary>
     private void Settle(ref SynchronizationContext? context)

@@ -16,7 +16,7 @@ internal sealed class SimulatedTimeProvider(DateTimeOffset start, TestActivityTr
     /// <summary>The total time that has been skipped, which the cluster and its clients did not observe.</summary>
     public TimeSpan Skipped => new(Interlocked.Read(ref _skippedTicks));
 
-    /// <summary>The work that skipped time waits for.</summary>
+    /// <summary>The application work that simulated time waits for.</summary>
     public ApplicationWorkTracker Work { get; } = new();
 
     /// <summary>Returns the due time of the next timer, or <see langword="null"/> if no timer is pending.</summary>
@@ -110,7 +110,7 @@ internal sealed class SimulatedTimeProvider(DateTimeOffset start, TestActivityTr
                 _period = period;
                 DueAt = dueTime < TimeSpan.Zero ? DateTimeOffset.MaxValue : time.GetUtcNow() + dueTime;
             }
-            SetWait(isAwaited && dueTime >= TimeSpan.Zero ? ApplicationWorkTracker.BeginWait() : null);
+            SetWait(isAwaited && dueTime >= TimeSpan.Zero ? TrackedWork.Current?.BeginWait() : null);
             return _inner.Change(dueTime, period);
         }
 
