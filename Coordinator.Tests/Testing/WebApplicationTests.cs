@@ -34,6 +34,28 @@ public sealed class WebApplicationTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Live_settings_do_not_keep_a_call_that_waits_for_the_clock_from_failing()
+    {
+        // The timeout must exceed the interval of the instance's reports, which is 5 s.
+        await using TestCluster cluster = new(new TestClusterOptions { InactivityTimeout = TimeSpan.FromSeconds(7) });
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
+        builder.Logging.ClearProviders();
+        builder.WebHost.UseUrls("http://127.0.0.1:0").UseTestCluster(cluster);
+        builder.AddCoordinator("shop");
+        // An instance with labels also samples its health periodically.
+        builder.Configuration.AddCoordinator("app/", options => options.ConfigureClient = client => client.Labels = "canary");
+        await using WebApplication app = builder.Build();
+        await app.StartAsync();
+        await using LockHandle held = await cluster.CreateClient().Locks.AcquireAsync("orders/1");
+
+        Task waiting = app.Services.GetRequiredService<CoordinatorClient>().Locks.AcquireAsync("orders/1", TimeSpan.FromSeconds(30));
+
+        TimeoutException hint = await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => waiting.WaitAsync(TimeSpan.FromMinutes(2)));
+        Assert.Contains("clock is stopped", hint.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_client_that_is_connected_to_a_test_cluster_replaces_the_hosted_cluster()
     {
         await using TestCluster cluster = new();

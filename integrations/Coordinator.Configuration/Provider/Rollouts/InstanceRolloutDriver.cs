@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
@@ -28,7 +27,7 @@ internal sealed class InstanceRolloutDriver
 
     // Held while steps are performed, because the machine hands out one step at a time.
     private readonly SemaphoreSlim _working = new(1);
-    private readonly long _createdAt = Stopwatch.GetTimestamp();
+    private readonly long _createdAt;
     private readonly string _instance = Guid.NewGuid().ToString("N");
     private readonly CoordinatorConfiguration _configuration;
     private readonly string _name;
@@ -44,6 +43,7 @@ internal sealed class InstanceRolloutDriver
     {
         string[] all = labels?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries) ?? [];
         (_configuration, _name, _prefix, _settings, _log) = (configuration, configuration.ClientName, prefix, settings, log);
+        _createdAt = configuration.Time.GetTimestamp();
         HasLabels = all.Length > 0;
         _machine = new InstanceRolloutStateMachine(prefix, all);
         _validator = new RolloutValidator(settings, Hosts);
@@ -62,7 +62,7 @@ internal sealed class InstanceRolloutDriver
     /// <inheritdoc cref="InstanceRolloutStateMachine.HasRejected"/>
     public bool HasRejected => Invoke(machine => machine.HasRejected);
 
-    private TimeSpan Now => Stopwatch.GetElapsedTime(_createdAt);
+    private TimeSpan Now => _configuration.Time.GetElapsedTime(_createdAt);
 
     /// <inheritdoc cref="ActiveRolloutTracker.EntriesAt"/>
     public IReadOnlyList<ConfigEntry> EntriesAt(long revision) => Invoke(machine => machine.EntriesAt(revision));
@@ -280,7 +280,7 @@ internal sealed class InstanceRolloutDriver
         {
             try
             {
-                await Task.Delay(SampleInterval, stopping).ConfigureAwait(false);
+                await Task.Delay(SampleInterval, _configuration.Time, stopping).ConfigureAwait(false);
                 if (!Invoke(machine => machine.IsSampleDue(Now)))
                     continue;
                 HostHealthSample sample = await Hosts.SampleAsync(stopping).ConfigureAwait(false);

@@ -52,22 +52,18 @@ internal sealed class SettingsUsageReporter(CoordinatorConfiguration configurati
 
     public async Task RunAsync(CancellationToken stopping)
     {
+        Task changed = _changed.WaitAsync(stopping);
         while (!stopping.IsCancellationRequested)
         {
             TimeSpan pause = await ReportAsync(isLast: false, stopping).ConfigureAwait(false);
             TimeSpan half = pause * (0.25 + (Random.Shared.NextDouble() / 4));
-            try
-            {
-                if (!await _changed.WaitAsync(half, stopping).ConfigureAwait(false) && !_isOutdated)
-                    await _changed.WaitAsync(pause - half, stopping).ConfigureAwait(false);
-                // Drain pending signals, because the next report covers all changes so far.
-                while (_changed.Wait(0, CancellationToken.None))
-                    continue;
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
+            // Use the client's clock. Reports in real time would keep a test cluster from detecting a hung test.
+            await changed.WaitAsync(half, configuration.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!_isOutdated)
+                await changed.WaitAsync(pause - half, configuration.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // Drain pending signals, because the next report covers all changes so far.
+            while (changed.IsCompletedSuccessfully)
+                changed = _changed.WaitAsync(stopping);
         }
     }
 
