@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
+using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 
 namespace Coordinator.Client;
@@ -105,6 +106,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
 
     private async Task KeepAsync(CancellationToken ended)
     {
+        RequestTracing.Suppress();
         // Return to the constructor immediately, so that the loop runs in the background.
         await Task.Yield();
         ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(30));

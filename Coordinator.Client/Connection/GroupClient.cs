@@ -128,7 +128,11 @@ internal sealed class GroupClient : IAsyncDisposable
         return new ValueTask(Loop.Ended);
     }
 
-    private Task<CallResult> FinishAsync(ClientOperation release) => SubmitAsync(release, CancellationToken.None, isFinishing: true);
+    private Task<CallResult> FinishAsync(ClientOperation release)
+    {
+        release.TraceParent = RequestTracing.CurrentParent;
+        return SubmitAsync(release, CancellationToken.None, isFinishing: true);
+    }
 
     private async Task<CallResult> SubmitAsync(ClientOperation operation, CancellationToken cancellationToken, bool isFinishing = false)
     {

@@ -85,7 +85,7 @@ internal sealed partial class ClientStateMachine
                 _open.Add(query);
                 break;
             case ClusterAdminOperation cluster:
-                cluster.Frame = new ClientFrame { CorrelationId = cluster.Id, Cluster = cluster.Request, TraceParent = cluster.TraceParent ?? "" };
+                cluster.Frame = new ClientFrame { CorrelationId = cluster.Id, Cluster = cluster.Request, TraceParent = cluster.TraceParent };
                 _open.Add(cluster);
                 break;
             case AcquireOperation acquire:

@@ -25,6 +25,7 @@ internal sealed partial class ClientStateMachine
         session.IsCreateOnWire = true;
         _link.Expect();
         ClientFrame frame = _open.NewFrame(session.CorrelationId);
+        frame.TraceParent = Telemetry.RequestTracing.Untraced;
         frame.Command = session.BuildCreateCommand(_options.ClientName);
         _link.Send(frame);
     }

@@ -1,5 +1,6 @@
 using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
+using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 
 namespace Coordinator.Client.Partitions;
@@ -187,8 +188,14 @@ internal sealed class PartitionMember
     {
         // An input can come from a partition's own code, whose fence scope must not flow into other work.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
-        _ = Task.Run(action).ContinueWith(
+        _ = Task.Run(RunUntracedAsync).ContinueWith(
             failed => Fail(failed.Exception!), CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+
+        async Task RunUntracedAsync()
+        {
+            RequestTracing.Suppress();
+            await action().ConfigureAwait(false);
+        }
     }
 
     /// <summary>Cancels all work after an unexpected exception, which <see cref="RunAsync"/> then throws.</summary>

@@ -20,10 +20,10 @@ internal static class ClientSpanFactory
     /// <returns>The span, or <see langword="null"/> if there is no listener or the span is not sampled.</returns>
     public static Activity? Begin(ClientOperation operation)
     {
-        Activity? span = Source.HasListeners() && !IsOwn(operation) ? Start(NameOf(operation)) : null;
+        Activity? span = Source.HasListeners() && !IsOwn(operation) && !RequestTracing.IsSuppressed ? Start(NameOf(operation)) : null;
         if (operation is AcquireOperation acquire)
             span?.SetTag("coordinator.names", string.Join(' ', acquire.Request.Names));
-        operation.TraceParent = (span ?? Activity.Current) is { IdFormat: ActivityIdFormat.W3C } current ? current.Id : null;
+        operation.TraceParent = RequestTracing.CurrentParent;
         return span;
     }
 
@@ -34,20 +34,22 @@ internal static class ClientSpanFactory
         if (span is null)
             return;
         // A rejection is a normal response. Only a request that the cluster could not complete sets the error status.
+        RequestTracing.TagResponse(span, completion switch
+        {
+            CallResult.Responded { Response.Result: { } result } => result.Error,
+            CallResult.Read read => read.Response.Error,
+            CallResult.Rejected rejected => rejected.Code,
+            _ => ErrorCode.Ok,
+        });
         (string? error, string? failure) = completion switch
         {
-            CallResult.Responded { Response.Result: { Error: not ErrorCode.Ok } result } => (Enum.GetName(result.Error), null),
-            CallResult.Read { Response.Error: not ErrorCode.Ok } read => (Enum.GetName(read.Response.Error), null),
-            CallResult.Rejected rejected => (Enum.GetName(rejected.Code), null),
             CallResult.TimedOut timedOut => ("Timeout", timedOut.Message),
             CallResult.OutcomeUnknown unknown => (nameof(ErrorCode.OutcomeUnknown), unknown.Message),
             null => (nameof(ErrorCode.Internal), "The client has stopped."),
             _ => ((string?)null, (string?)null),
         };
         if (error is not null)
-            span.SetTag("error.type", error);
-        if (failure is not null)
-            span.SetStatus(ActivityStatusCode.Error, failure);
+            span.SetTag("error.type", error).SetStatus(ActivityStatusCode.Error, failure);
         span.SetEndTime(DateTime.UtcNow);
         // Stop the span on the thread pool. A listener might export it synchronously, which must not block the client's
         // own threads.

@@ -44,8 +44,23 @@ public sealed class SpansTests : IDisposable
         Activity ofSilo = Assert.Single(spans, span => span.Source.Name == RequestTracer.SourceName);
         Assert.Equal((caller.SpanId, ActivityKind.Client, "GetConfig"), (ofClient.ParentSpanId, ofClient.Kind, ofClient.OperationName));
         Assert.Equal((ofClient.SpanId, ActivityKind.Server, "GetConfig"), (ofSilo.ParentSpanId, ofSilo.Kind, ofSilo.OperationName));
-        Assert.All(spans, span => Assert.Equal("KeyNotFound", span.GetTagItem("error.type")));
+        Assert.All(spans, span => Assert.Equal(("KeyNotFound", null), (span.GetTagItem("coordinator.outcome"), span.GetTagItem("error.type"))));
         Assert.All(spans, span => Assert.Equal(ActivityStatusCode.Unset, span.Status));
+    }
+
+    [Fact]
+    public async Task A_release_joins_the_trace_of_its_caller_and_a_rejection_is_tagged_as_an_error()
+    {
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
+        await using CoordinatorClient client = new(silo.Address.ToString());
+        LockHandle held = await client.Locks.AcquireAsync("a");
+        using Activity caller = _callers.StartActivity("work")!;
+
+        await held.ReleaseAsync();
+        RequestTracing.TagResponse(caller, ErrorCode.PermissionDenied);
+
+        Assert.Equal("ReleaseLock", Assert.Single(await EndedAsync(caller, 1)).OperationName);
+        Assert.Equal("PermissionDenied", caller.GetTagItem("error.type"));
     }
 
     [Fact]

@@ -26,9 +26,10 @@ internal abstract class ClientOperation : ITimerHeapItem
     public GroupRoutingKey? Scope { get; set; }
 
     /// <summary>
-    /// The W3C <c>traceparent</c> value of the caller's span, or <see langword="null"/> if there is no span.
+    /// The W3C <c>traceparent</c> value of the caller's span, or empty if the caller has no span. An operation without
+    /// a caller is not traced.
     /// </summary>
-    public string? TraceParent { get; set; }
+    public string TraceParent { get; set; } = Telemetry.RequestTracing.Untraced;
 
     /// <summary>The frame to send, or <see langword="null"/> if it has not been created yet.</summary>
     public ClientFrame? Frame { get; set; }

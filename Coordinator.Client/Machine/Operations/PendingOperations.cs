@@ -333,7 +333,7 @@ internal sealed class PendingOperations(
     public ClientFrame NewFrame(ClientOperation operation)
     {
         ClientFrame frame = NewFrame(operation.Id);
-        frame.TraceParent = operation.TraceParent ?? "";
+        frame.TraceParent = operation.TraceParent;
         return frame;
     }
 

@@ -4,11 +4,12 @@ using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Telemetry;
+using DurationFormat = Coordinator.Contracts.DurationFormat;
+using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using DurationFormat = Coordinator.Contracts.DurationFormat;
-using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -138,6 +139,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// <returns>Their revision, or 0 if they still have to be read from the cluster.</returns>
     private async Task<long> StartAsync()
     {
+        RequestTracing.Suppress();
         (ConfigSnapshot? copy, IReadOnlyList<ConfigEntry> copiedRollouts, string noCopy) = ReadCopy();
         ConfigSnapshot formerRollouts = new(copy?.Revision ?? 0, copiedRollouts);
         TimeSpan timeout = _timeout.Left(_endpoints, copy is null ? _options.StartTimeout : _options.StartTimeoutWithCopy);
@@ -272,6 +274,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
 
     private async Task FollowRolloutsAsync()
     {
+        RequestTracing.Suppress();
         await WhenServedAsync().ConfigureAwait(false);
         await _rollouts.RunAsync(_stopping.Token).ConfigureAwait(false);
     }
@@ -282,6 +285,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
 
     private async Task FollowAsync(long revision)
     {
+        RequestTracing.Suppress();
         ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
         await WhenServedAsync().ConfigureAwait(false);
         while (!_stopping.IsCancellationRequested)

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Coordinator.Client;
+using Coordinator.Client.Telemetry;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
@@ -41,6 +42,7 @@ internal sealed class BackgroundWorkExecution : IDisposable
         // The job's loop already tracks a run, as work that is expected to finish.
         using IDisposable? tracked = _held is JobRun ? null : _held.Runtime?.Platform?.BeginWork(
             $"The {_kind} work \"{_held.Name}\" with token {_held.FencingToken}", isFinite: false);
+        RequestTracing.Resume();
         try
         {
             await using AsyncServiceScope scope = _context.CreateAsyncScope(scopes);

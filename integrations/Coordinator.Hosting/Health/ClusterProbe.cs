@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 
 namespace Coordinator.Hosting;
@@ -11,6 +12,7 @@ internal static class ClusterProbe
     public static async Task<Exception?> RunAsync(
         CoordinatorClient client, string key, ReadConsistency consistency, TimeSpan timeout, CancellationToken cancellationToken)
     {
+        RequestTracing.Suppress();
         using CancellationTokenSource waitTimeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         waitTimeout.CancelAfter(timeout);
         ReadOptions options = new() { Consistency = consistency };

@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
@@ -34,6 +35,7 @@ internal sealed class ReadinessHealthCheck(CoordinatorClient client, Coordinator
 
     private async Task<HealthCheckResult> CheckGracePeriodAsync(CancellationToken timeout)
     {
+        RequestTracing.Suppress();
         const string Available = "The cluster is available.";
         if (client.Cluster.LocalGracePeriod is { } local)
             return HealthCheckResult.Degraded(local);

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Coordinator.Client;
+using Coordinator.Client.Telemetry;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -96,6 +97,7 @@ internal sealed class JobRunner(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        RequestTracing.Suppress();
         using CancellationTokenRegistration atEnd = stoppingToken.UnsafeRegister(_ => Stop(), null);
         // Also stop this runner when the leader services begin to shut down. The host might stop the leader services
         // first, and their shutdown can take a long time.

@@ -53,7 +53,9 @@ internal static class JobTelemetry
             if (result.Outcome != RunOutcome.Succeeded)
                 tags.Add("error.type", Enum.GetName(result.Outcome));
             Runs.Record(duration.TotalSeconds, tags);
-            if (result.Outcome != RunOutcome.Succeeded)
+            span?.SetTag("coordinator.outcome", Enum.GetName(result.Outcome));
+            // A handover is a routine part of a deployment.
+            if (result.Outcome is not (RunOutcome.Succeeded or RunOutcome.HandedOver))
             {
                 span?.SetTag("error.type", Enum.GetName(result.Outcome));
                 span?.SetStatus(ActivityStatusCode.Error, result.Message);

@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -42,6 +43,7 @@ internal sealed class LeaderServiceRunner<TService>(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        RequestTracing.Suppress();
         // Cancel all leader services of the process at once instead of one after another.
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         using CancellationTokenRegistration atHostsEnd = lifetime.ApplicationStopping.UnsafeRegister(_ => Report(stopping), null);

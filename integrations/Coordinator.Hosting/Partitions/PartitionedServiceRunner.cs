@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
+using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -75,6 +76,7 @@ internal sealed class PartitionedServiceRunner<TService>(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        RequestTracing.Suppress();
         using IDisposable measured = PartitionTelemetry.Observe(state);
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, lifetime.ApplicationStopping, leaders.Token);
         string[] all = [.. services.GetServices<PartitionedServiceState>().Select(service => service.Name).Order(StringComparer.Ordinal)];

@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Connection;
+using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -19,6 +20,7 @@ internal sealed class StartupTaskRunner(
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        RequestTracing.Suppress();
         task.Options.Scopes.Check(scopes);
         bool isDone = false;
         while (!isDone)

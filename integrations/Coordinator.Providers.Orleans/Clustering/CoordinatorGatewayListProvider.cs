@@ -1,5 +1,6 @@
 using System.Net;
 using Coordinator.Client;
+using Coordinator.Client.Telemetry;
 using Coordinator.Providers.Orleans.Keys;
 using Orleans.Messaging;
 using Orleans.Runtime;
@@ -21,6 +22,7 @@ internal sealed class CoordinatorGatewayListProvider(CoordinatorClient client, O
 
     public async Task<IList<Uri>> GetGatewaysAsync(CancellationToken cancellationToken)
     {
+        RequestTracing.Suppress();
         List<Uri> gateways = [];
         await foreach (ConfigEntry entry in client.Configuration.ListAsync(_keys.Rows, cancellationToken: cancellationToken)
             .ConfigureAwait(false))

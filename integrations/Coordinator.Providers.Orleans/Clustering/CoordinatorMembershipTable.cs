@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Coordinator.Client;
+using Coordinator.Client.Telemetry;
 using Coordinator.Providers.Orleans.Keys;
 using Orleans;
 using Orleans.Runtime;
@@ -37,6 +38,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Orlea
     /// </summary>
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
     {
+        RequestTracing.Suppress();
         ConfigSnapshot table = await _configuration.SnapshotAsync(_keys.Table, cancellationToken: cancellationToken).ConfigureAwait(false);
         TableVersion version = new(0, "0");
         Dictionary<string, DateTime> signs = [];
@@ -82,17 +84,22 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Orlea
     /// Writes a silo's heartbeat to a key that is separate from its membership row, so that the write never conflicts
     /// with other writers.
     /// </summary>
-    public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) => _configuration.Transaction()
-        // Do not recreate the heartbeat of a row that was cleaned up.
-        .If(Check.Exists(_keys.Row(entry.SiloAddress)))
-        .Then(Step.Put(_keys.Heartbeat(entry.SiloAddress), ProviderRowJsonContext.Utc(entry.IAmAliveTime).ToString("O", CultureInfo.InvariantCulture)))
-        .ExecuteAsync(cancellationToken);
+    public async Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken)
+    {
+        RequestTracing.Suppress();
+        await _configuration.Transaction()
+            // Do not recreate the heartbeat of a row that was cleaned up.
+            .If(Check.Exists(_keys.Row(entry.SiloAddress)))
+            .Then(Step.Put(_keys.Heartbeat(entry.SiloAddress), ProviderRowJsonContext.Utc(entry.IAmAliveTime).ToString("O", CultureInfo.InvariantCulture)))
+            .ExecuteAsync(cancellationToken).ConfigureAwait(false);
+    }
 
     /// <summary>
     /// Removes old membership entries, but only for dead silos. A silo that is joining or stopping might just be slow.
     /// </summary>
     public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken)
     {
+        RequestTracing.Suppress();
         MembershipTableData table = await ReadAllAsync(cancellationToken).ConfigureAwait(false);
         foreach ((MembershipEntry entry, string etag) in table.Members)
         {

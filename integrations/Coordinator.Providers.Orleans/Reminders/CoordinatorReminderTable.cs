@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using Coordinator.Client;
+using Coordinator.Client.Telemetry;
 using Coordinator.Providers.Orleans.Keys;
 using Coordinator.Providers.Orleans.Settings;
 using Orleans;
@@ -42,6 +43,7 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Orleans
     /// </summary>
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
+        RequestTracing.Suppress();
         List<ReminderEntry> reminders = [];
         await Readers.WaitAsync(cancellationToken).ConfigureAwait(false);
         try

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 using Coordinator.Peers;
 using Coordinator.Server.Http;
@@ -19,7 +20,7 @@ internal static class RequestTracer
     /// <returns>Null if there is no listener or the request is not sampled.</returns>
     public static Activity? Begin(ClientFrame frame)
     {
-        if (!Source.HasListeners() || NameOf(frame) is not { } name)
+        if (!Source.HasListeners() || frame.TraceParent == RequestTracing.Untraced || NameOf(frame) is not { } name)
             return null;
         // Ignore a malformed traceparent value. The request then starts a new trace.
         _ = ActivityContext.TryParse(frame.TraceParent, null, isRemote: true, out ActivityContext parent);
@@ -39,7 +40,7 @@ internal static class RequestTracer
         };
         if (error == ErrorCode.Ok)
             return;
-        span.SetTag("error.type", Enum.GetName(error));
+        RequestTracing.TagResponse(span, error);
         // Only server errors mark the span as failed. An error such as "lock not acquired" is a normal response.
         if (ProblemDetailsWriter.StatusOf(error) >= StatusCodes.Status500InternalServerError)
             span.SetStatus(ActivityStatusCode.Error);
