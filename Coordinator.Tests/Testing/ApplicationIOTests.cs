@@ -20,20 +20,21 @@ public sealed class ApplicationIOTests(PostgresServer server) : IClassFixture<Po
 {
     private const int Periods = 4;
 
-    private readonly TestCluster _cluster = new(new TestClusterOptions { InactivityTimeout = TimeSpan.FromMinutes(1) });
     private readonly ConcurrentQueue<string> _reports = new();
     private readonly ConcurrentQueue<TimeSpan> _overtakenBy = new();
     private string _connectionString = "";
 
     public static TheoryData<string, bool> KindsOfWork => new() { { "leader", true }, { "leader", false }, { "partition", true }, { "partition", false } };
 
+    private TestCluster Cluster { get; } = new(new TestClusterOptions { InactivityTimeout = TimeSpan.FromMinutes(1) });
+
     public async Task InitializeAsync()
     {
-        ((SimulatedTimeProvider)_cluster.Time).Work.Report = _reports.Enqueue;
+        ((SimulatedTimeProvider)Cluster.Time).Work.Report = _reports.Enqueue;
         _connectionString = server.ConnectionString(await server.CreateDatabaseAsync());
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async Task DisposeAsync() => await Cluster.DisposeAsync();
 
     [Theory]
     [MemberData(nameof(KindsOfWork))]
@@ -50,7 +51,7 @@ public sealed class ApplicationIOTests(PostgresServer server) : IClassFixture<Po
     public async Task Time_waits_for_the_queries_of_a_job_with_an_armed_timer(bool skips)
     {
         await using NpgsqlDataSource database = NpgsqlDataSource.Create(_connectionString);
-        await using JobInstance one = await JobInstance.StartAsync(_cluster, "one", services => services.AddScheduledJob(
+        await using JobInstance one = await JobInstance.StartAsync(Cluster, "one", services => services.AddScheduledJob(
             "job", skips ? "1h" : "5s", (TimeProvider time, CancellationToken stopping) => MeasureAsync(async () =>
             {
                 using PeriodicTimer heartbeat = new(TimeSpan.FromDays(1), time);
@@ -67,10 +68,10 @@ public sealed class ApplicationIOTests(PostgresServer server) : IClassFixture<Po
     public async Task Time_waits_for_the_query_of_a_startup_task()
     {
         await using NpgsqlDataSource database = NpgsqlDataSource.Create(_connectionString);
-        Task<JobInstance> starting = JobInstance.StartAsync(_cluster, "one", services => services
+        Task<JobInstance> starting = JobInstance.StartAsync(Cluster, "one", services => services
             .AddSingleton(new Body(stopping => MeasureAsync(() => QueryAsync(database, stopping)))).AddStartupTask<Startup>("startup"));
 
-        await _cluster.SkipAsync(TimeSpan.FromHours(1));
+        await Cluster.SkipAsync(TimeSpan.FromHours(1));
 
         await using JobInstance one = await starting;
         AssertNeverOvertaken(1);
@@ -140,7 +141,7 @@ public sealed class ApplicationIOTests(PostgresServer server) : IClassFixture<Po
             await using NpgsqlDataReader rows = await query.ExecuteReaderAsync(stopping);
             while (await rows.ReadAsync(stopping))
             {
-                await Task.Delay(TimeSpan.FromHours(1), _cluster.Time, stopping);
+                await Task.Delay(TimeSpan.FromHours(1), Cluster.Time, stopping);
                 _overtakenBy.Enqueue(TimeSpan.Zero);
             }
         });
@@ -162,7 +163,7 @@ public sealed class ApplicationIOTests(PostgresServer server) : IClassFixture<Po
     {
         await using JobInstance one = await StartServiceAsync(kind, async stopping =>
         {
-            using PeriodicTimer timer = new(PeriodOf(skips), _cluster.Time);
+            using PeriodicTimer timer = new(PeriodOf(skips), Cluster.Time);
             while (await timer.WaitForNextTickAsync(stopping))
                 await MeasureAsync(() => request(stopping));
         });
@@ -176,7 +177,7 @@ public sealed class ApplicationIOTests(PostgresServer server) : IClassFixture<Po
     private async Task<JobInstance> StartServiceAsync(string kind, Func<CancellationToken, Task> work)
     {
         int started = 0;
-        JobInstance instance = await JobInstance.StartAsync(_cluster, "one", services =>
+        JobInstance instance = await JobInstance.StartAsync(Cluster, "one", services =>
         {
             services.AddSingleton(new Body(stopping =>
             {
@@ -189,17 +190,17 @@ public sealed class ApplicationIOTests(PostgresServer server) : IClassFixture<Po
                 services.AddPartitionedService<Partition>("service", options => options.PartitionCount = 2);
         });
         for (int second = 0; second < 60 && started < (kind == "leader" ? 1 : 2); second++)
-            await _cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+            await Cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
         return instance;
     }
 
-    private Task PassPeriodsAsync(bool skips) => skips ? _cluster.SkipAsync(Periods * PeriodOf(skips)) : _cluster.AdvanceAsync(Periods * PeriodOf(skips));
+    private Task PassPeriodsAsync(bool skips) => skips ? Cluster.SkipAsync(Periods * PeriodOf(skips)) : Cluster.AdvanceAsync(Periods * PeriodOf(skips));
 
     private async Task MeasureAsync(Func<Task> request)
     {
-        DateTimeOffset began = _cluster.Time.GetUtcNow();
+        DateTimeOffset began = Cluster.Time.GetUtcNow();
         await request();
-        _overtakenBy.Enqueue(_cluster.Time.GetUtcNow() - began);
+        _overtakenBy.Enqueue(Cluster.Time.GetUtcNow() - began);
     }
 
     private void AssertNeverOvertaken(int requests)
