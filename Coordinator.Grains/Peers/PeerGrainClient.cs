@@ -72,8 +72,9 @@ internal sealed class PeerGrainClient
 
     /// <summary>
     /// Returns whether a call to the peer can succeed. An inactive peer cannot be activated while the database with its
-    /// directory row is unavailable, and Orleans would log every attempt.
+    /// directory row is unavailable, or by a stopping silo, and Orleans would log every attempt.
     /// </summary>
     private bool CanAddress(PeerKey key) =>
-        _membership is not { HasMoved: true } store || _groups[key.Group].RunsElsewhere(key.Peer) || store.Find(_locations.Find(key))?.Problem is null;
+        (!_isStopping && (_membership is not { HasMoved: true } store || store.Find(_locations.Find(key))?.Problem is null))
+        || _groups[key.Group].RunsElsewhere(key.Peer);
 }
