@@ -52,8 +52,8 @@ internal static class SiloEligibilityRules
             return SiloEligibility.Unreachable;
         if (reported.Unreached.Contains(database))
             return SiloEligibility.NoDatabase;
-        if (reported.Avoid.Contains(PeerStorageLocations.KeyOf(peer.Group, peer.Peer)))
-            return SiloEligibility.Tombstone;
-        return reported.Draining ? SiloEligibility.Draining : SiloEligibility.Able;
+        if (reported.Draining)
+            return SiloEligibility.Draining;
+        return reported.Avoid.Contains(PeerStorageLocations.KeyOf(peer.Group, peer.Peer)) ? SiloEligibility.Tombstone : SiloEligibility.Able;
     }
 }

@@ -9,7 +9,8 @@ namespace Coordinator.Grains;
 /// this information before they place a peer on this silo or trust the data that this silo writes.
 /// </summary>
 internal sealed class LocalSiloCapabilityReporter(
-    OrleansGroupOptions options, ClusterIdentity cluster, PeerDatabases databases, PeerActivationBackoff tombstones, DrainSignal drain)
+    OrleansGroupOptions options, ClusterIdentity cluster, PeerDatabases databases, PeerActivationBackoff tombstones, DrainSignal drain,
+    PeerStorageLocations locations)
 {
     /// <summary>The ID of the key with which this silo encrypts secret values, or 0 if there is none.</summary>
     public Func<uint> SecretKey { get; set; } = () => 0;
@@ -22,10 +23,13 @@ internal sealed class LocalSiloCapabilityReporter(
         facts.SupportedLevel = options.Replica.SupportedLevel;
         facts.SecretKey = SecretKey();
         facts.StreamGreeting = StreamGreeting;
-        facts.Draining = drain.IsDraining;
         facts.Unreached.Add(databases.FindUnreached());
         facts.LocalDatabases.Add(databases.FindLocal());
         facts.Avoid.Add(tombstones.GetBlocked().Select(key => PeerStorageLocations.KeyOf(key.Group, key.Peer)));
+        facts.Draining = drain.IsDraining && facts.Avoid.Count == 0;
+        // Earlier versions ignore the flag, and would choose this instance as the primary during a rollback.
+        if (facts.Draining && options.IsApplicationInstance)
+            facts.Avoid.Add(locations.Keys.Select(key => PeerStorageLocations.KeyOf(key.Group, key.Peer)));
     }
 
     /// <summary>Returns the limits, or null until this silo has found its cluster.</summary>

@@ -31,9 +31,9 @@ public sealed class SiloEligibilityRulesTests
     [Fact]
     public void A_draining_silo_ranks_below_an_able_silo_and_above_one_that_cannot_run_the_peer()
     {
-        var silo = new SiloFacts { SupportedLevel = FeatureLevels.Known, Draining = true };
+        var silo = new SiloFacts { SupportedLevel = FeatureLevels.Known, Draining = true, Avoid = { "0/2" } };
         SiloEligibility draining = SiloEligibilityRules.Of(silo, Peer, "east", FeatureLevels.Known);
-        silo.Avoid.Add("0/2");
+        silo.Draining = false;
 
         Assert.True(draining < SiloEligibility.Able);
         Assert.True(draining > SiloEligibilityRules.Of(silo, Peer, "east", FeatureLevels.Known));
