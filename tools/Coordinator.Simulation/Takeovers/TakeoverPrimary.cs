@@ -6,7 +6,6 @@ using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Instances;
 using Coordinator.Simulation.Rollouts;
-using Coordinator.Simulation.Storage;
 using Google.Protobuf;
 
 namespace Coordinator.Simulation.Takeovers;
