@@ -2,6 +2,8 @@
   href: getting-started/
 - name: Guides
   href: guides/
+- name: Operate an application
+  href: application/
 - name: Operations
   href: operations/
 - name: Reference

@@ -10,7 +10,9 @@
   href: monitoring.md
 - name: Backup and recovery
   href: backup.md
-- name: Membership and upgrades
+- name: Upgrades
   href: upgrades.md
+- name: Replacing peers
+  href: peers.md
 - name: Troubleshooting
   href: troubleshooting.md

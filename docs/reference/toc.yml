@@ -26,3 +26,5 @@
   href: platforms.md
 - name: Packages
   href: packages.md
+- name: Versions and feature levels
+  href: versions.md

@@ -1,0 +1,2 @@
+- name: Upgrades
+  href: upgrades.md
