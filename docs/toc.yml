@@ -4,7 +4,7 @@
   href: guides/
 - name: Operate an application
   href: application/
-- name: Operations
+- name: Operate servers
   href: operations/
 - name: Reference
   href: reference/

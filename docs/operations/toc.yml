@@ -2,7 +2,7 @@
   href: deployment.md
 - name: Containers
   href: containers.md
-- name: PostgreSQL providers
+- name: PostgreSQL
   href: postgresql.md
 - name: Security
   href: security.md

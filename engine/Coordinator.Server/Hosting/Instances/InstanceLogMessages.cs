@@ -78,7 +78,7 @@ internal static partial class InstanceLogMessages
 
     [LoggerMessage(4509, LogLevel.Information,
         "The cluster is at feature level {Level}, so some features and fixes of this version are inactive. When all instances run this version and "
-        + "you no longer need to downgrade, call CoordinatorClient.Cluster.ConfirmUpgradeAsync({Supported}) once (see docs/operations/upgrades.md)")]
+        + "you no longer need to downgrade, call CoordinatorClient.Cluster.ConfirmUpgradeAsync({Supported}) once (see docs/application/upgrades.md)")]
     public static partial void UpgradeIsUnconfirmed(ILogger log, int level, int supported);
 
     [LoggerMessage(4520, LogLevel.Information,
