@@ -2,18 +2,6 @@
   href: guarantees.md
 - name: Options
   href: options.md
-- name: Locks
-  href: locks.md
-- name: Fencing
-  href: fencing.md
-- name: Background work
-  href: background-work.md
-- name: Settings
-  href: settings.md
-- name: In-application hosting
-  href: in-application.md
-- name: Orleans
-  href: orleans.md
 - name: HTTP API
   href: http.md
 - name: coordctl
