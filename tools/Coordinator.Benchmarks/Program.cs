@@ -94,7 +94,7 @@ static int Usage()
                                                    locks; N rounds (default 3); rows, or prefixes of them: kill-standby, kill-primary,
                                                    starve, half-core, ttl2-kill, ttl2-pause, ttl3-kill and ttl3-pause
           containers [ROW]... [--rounds N]         takeovers of an aged cluster among instances with a CPU limit; N rounds (default 5); rows
-                                                   are empty, orders, computing, settings and blue-green, each with -direct or -through;
+                                                   are empty, orders, computing, stop, settings and blue-green, with -direct or -through;
                                                    --baseline FOLDER adds another build of this program
           starved-silo                             how long one of an application's three silos can block its thread pool and keep its lock
           snapshots [--rounds N]                   WAL of 100000 in-application locks with and without 20 MB of settings, and N takeovers

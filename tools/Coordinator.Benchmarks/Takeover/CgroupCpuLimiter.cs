@@ -5,6 +5,7 @@ internal sealed class CgroupCpuLimiter : IDisposable
 {
     private const string Root = "/sys/fs/cgroup/cpu";
     private const int PeriodUs = 100_000;
+    private const int HighWeight = 65_536;
 
     private readonly string _parent;
     private readonly string _group;
@@ -25,6 +26,8 @@ internal sealed class CgroupCpuLimiter : IDisposable
             Directory.CreateDirectory(limit._group);
             File.WriteAllText($"{limit._group}/cpu.cfs_period_us", $"{PeriodUs}");
             File.WriteAllText($"{limit._group}/cpu.cfs_quota_us", $"{(int)(PeriodUs * cores)}");
+            // A container that requests its limit also gets that share of a busy machine.
+            File.WriteAllText($"{limit._group}/cpu.shares", $"{HighWeight}");
             File.WriteAllText($"{limit._group}/cgroup.procs", $"{pid}");
             return limit;
         }

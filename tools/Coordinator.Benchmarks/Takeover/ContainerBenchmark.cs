@@ -42,21 +42,23 @@ internal static class ContainerBenchmark
             foreach (var row in all.Where(row => names.Length == 0 || names.Any(name => row.Name.StartsWith(name, StringComparison.Ordinal))))
             {
                 Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{row.Name}: {row.Scenario.Description}; {row.Scenario.Cores} cores"));
-                await MeasureAsync(program => row.Scenario.RunAsync(database, row.Mode, program, stopped), rounds, baseline);
+                await using ContainerCluster own = new(row.Scenario, row.Mode, database, program: null);
+                await using ContainerCluster? other = baseline is null ? null : new(row.Scenario, row.Mode, database, baseline);
+                await MeasureAsync(own, other, rounds, stopped);
             }
         });
     }
 
-    private static async Task MeasureAsync(Func<string?, Task<ContainerResult>> runAsync, int rounds, string? baseline)
+    private static async Task MeasureAsync(ContainerCluster cluster, ContainerCluster? baseline, int rounds, CancellationToken stopped)
     {
         List<ContainerResult> own = [], other = [];
         try
         {
             for (int round = 0; round < rounds; round++)
             {
-                own.Add(await runAsync(null));
+                own.Add(await cluster.RunRoundAsync(stopped));
                 if (baseline is not null)
-                    other.Add(await runAsync(baseline));
+                    other.Add(await baseline.RunRoundAsync(stopped));
             }
         }
         catch (NotSupportedException e)

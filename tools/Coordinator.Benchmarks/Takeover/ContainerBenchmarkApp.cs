@@ -45,7 +45,7 @@ internal static class ContainerBenchmarkApp
         return TakeoverBenchmarkApp.Serve(builder, line => line switch
         {
             "await-work" => Starting.Wait(TimeSpan.FromMinutes(1)) ? "working" : throw new TimeoutException("The background work has not started."),
-            "compute" => $"{_isComputing = true}",
+            "compute" or "idle" => $"{_isComputing = line == "compute"}",
             _ => null,
         });
     }
@@ -56,10 +56,12 @@ internal static class ContainerBenchmarkApp
         // Work that starts again after a loss finds the event already set.
         if (!Starting.IsSet)
             Starting.Signal();
-        while (!(canCompute && _isComputing))
-            await Task.Delay(TimeSpan.FromMilliseconds(canCompute ? 100 : 5_000), stopping);
-        while (!stopping.IsCancellationRequested)
-            Thread.SpinWait(1_000);
+        while (true)
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(canCompute ? 250 : 5_000), stopping);
+            while (canCompute && _isComputing && !stopping.IsCancellationRequested)
+                Thread.SpinWait(1_000);
+        }
     }
 
     private sealed class Leader : LeaderBackgroundService

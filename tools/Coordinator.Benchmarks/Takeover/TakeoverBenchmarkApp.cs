@@ -96,6 +96,9 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client, string conn
             case ["orders"]:
                 await OrdersState.CreateAsync(client, connectionString);
                 return "aged";
+            case ["log"]:
+                await OrdersState.FillLogAsync(client, connectionString);
+                return "aged";
             case ["locks", var count]:
                 return (await CycleManyAsync(int.Parse(count, CultureInfo.InvariantCulture))).ToString(CultureInfo.InvariantCulture);
             case ["starve", var seconds]:

@@ -31,6 +31,12 @@ internal static class OrdersState
             await Parallel.ForAsync(0, held.Length, Workers, async (i, _) => await held[i].DisposeAsync());
         }
         await CycleAsync(client, ShortGrants);
+        await FillLogAsync(client, connectionString);
+    }
+
+    /// <summary>Lengthens the log again after a snapshot.</summary>
+    public static async Task FillLogAsync(CoordinatorClient client, string connectionString)
+    {
         for (long entries = await CountLogEntriesAsync(connectionString); entries < LogEntries; entries = await CountLogEntriesAsync(connectionString))
             await CycleAsync(client, (int)((LogEntries - entries) / 2) + 1);
     }
