@@ -108,6 +108,78 @@ internal sealed class ValidatingGateway(
         return await ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned);
     }
 
+    private Task<CommandAnswer> ExecuteCheckedAsync(
+        int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned) =>
+        RequestAsync(
+            FindRejection(command, caller, isCounted) is { } rejection ? new GroupRoute(0, rejection) : GroupRules.Route(command, requestedGroup, Groups),
+            group => ExecuteInGroupAsync(group, command, caller, abandoned),
+            (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },
+            e =>
+            {
+                logger.CommandFailed(e, command.OperationCase);
+                // The command may have been proposed to the Raft log before the failure, so its outcome is unknown
+                // (safety rule 15).
+                return (ErrorCode.OutcomeUnknown,
+                    "An internal server error occurred while processing the command. The command may or may not have been applied.");
+            },
+            abandoned);
+
+    /// <summary>Runs the checks that need no group. Only a command that passes the others uses up any quota.</summary>
+    private (ErrorCode Code, string Message)? FindRejection(Command command, Caller caller, bool isCounted) =>
+        caller.WriteRejection
+        ?? CommandRules.CheckFromClient(command)
+        ?? _secrets.Check(command)
+        ?? (isCounted ? quota?.Take(caller, command.OperationCase) : null);
+
+    /// <summary>Runs the steps of a valid command. A step that does not apply to a lock allocates nothing.</summary>
+    private async Task<CommandAnswer> ExecuteInGroupAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned)
+    {
+        Command corrected = await CorrectRolloutRecordsAsync(group, command, caller, abandoned);
+        await EraseFromRolloutRecordsAsync(group, command, caller, abandoned);
+        Command encrypted = _secrets.Protect(corrected);
+        CommandAnswer response = await ValidateAndProposeAsync(group, command, encrypted, caller, abandoned);
+        RecordRejections(command, caller, response.Result);
+        return await DescribeResultAsync(group, command, encrypted, caller, response, abandoned);
+    }
+
+    private async ValueTask<Command> CorrectRolloutRecordsAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned)
+    {
+        if (!RolloutRecordSanitizer.AreIn(command))
+            return command;
+        Command corrected = await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group);
+        // A corrected drop can restore secrets that the client's command did not contain.
+        return command.AuditAction == AuditAction.DropRollout && _secrets.Check(corrected) is { } problem
+            ? throw Client.CoordinatorExceptionFactory.Of(problem.Code, problem.Message)
+            : corrected;
+    }
+
+    private Task EraseFromRolloutRecordsAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned) =>
+        command.CompactConfig is { Key: { Length: > 0 } erased }
+            ? RolloutSecretEraser.EraseKeyAsync(group, Groups, erased, caller, _secrets, abandoned)
+            : Task.CompletedTask;
+
+    private Task<CommandAnswer> ValidateAndProposeAsync(GroupGateway group, Command command, Command encrypted, Caller caller, CancellationToken abandoned) =>
+        options.Secrets.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
+            ? SettingsWriteValidator.ExecuteAsync(this, group, options.Secrets.CheckedPrefixes, command, encrypted, caller, abandoned)
+            : group.ExecuteAsync(encrypted, abandoned);
+
+    private void RecordRejections(Command command, Caller caller, CommandResult result)
+    {
+        rejections?.Note(caller, command.OperationCase, result.Error);
+        if (result.Quota is { } exceeded)
+            RequestMetrics.RejectedByQuota(QuotaJsonMapper.NameOf(exceeded.Kind));
+    }
+
+    /// <summary>Adds messages and warnings to a response, and decrypts the values in it.</summary>
+    private ValueTask<CommandAnswer> DescribeResultAsync(
+        GroupGateway group, Command command, Command encrypted, Caller caller, CommandAnswer response, CancellationToken abandoned) =>
+        response.Result.Error switch
+        {
+            ErrorCode.PermissionDenied => new(new CommandAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, command) }),
+            ErrorCode.Ok when command.RollBackConfig is { } rollBack => new(WarnOfRestoredPlaintextAsync(group, rollBack.Prefix, response, abandoned)),
+            _ => new(_secrets.Reveal(WarnOfPlaintext(encrypted, response))),
+        };
+
     private CommandAnswer WarnOfPlaintext(Command proposed, CommandAnswer response)
     {
         if (_secrets.FindUnencrypted(proposed, response.Result) is not { } key)
@@ -138,49 +210,6 @@ internal sealed class ValidatingGateway(
             begunAt ?? RequestMetrics.Begin(), query.QueryCase,
             QueryCheckedAsync(requestedGroup, query, caller, showsSecrets, isCounted, abandoned), response => response.Error);
     }
-
-    private Task<CommandAnswer> ExecuteCheckedAsync(
-        int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned) =>
-        RequestAsync(
-            (caller.WriteRejection ?? CommandRules.CheckFromClient(command) ?? _secrets.Check(command)
-                ?? (isCounted ? quota?.Take(caller, command.OperationCase) : null)) is { } rejection
-                ? new GroupRoute(0, rejection)
-                : GroupRules.Route(command, requestedGroup, Groups),
-            async group =>
-            {
-                Command proposed = command;
-                if (RolloutRecordSanitizer.AreIn(command))
-                {
-                    proposed = await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group);
-                    // A corrected drop can restore secrets that the client's command did not contain.
-                    if (command.AuditAction == AuditAction.DropRollout && _secrets.Check(proposed) is { } problem)
-                        throw Client.CoordinatorExceptionFactory.Of(problem.Code, problem.Message);
-                }
-                if (command.CompactConfig is { Key: { Length: > 0 } erased })
-                    await RolloutSecretEraser.EraseKeyAsync(group, Groups, erased, caller, _secrets, abandoned);
-                proposed = _secrets.Protect(proposed);
-                CommandAnswer response = options.Secrets.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
-                    ? await SettingsWriteValidator.ExecuteAsync(this, group, options.Secrets.CheckedPrefixes, command, proposed, caller, abandoned)
-                    : await group.ExecuteAsync(proposed, abandoned);
-                rejections?.Note(caller, command.OperationCase, response.Result.Error);
-                if (response.Result.Quota is { } quota)
-                    RequestMetrics.RejectedByQuota(QuotaJsonMapper.NameOf(quota.Kind));
-                if (response.Result.Error == ErrorCode.PermissionDenied)
-                    return new CommandAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, command) };
-                if (command.RollBackConfig is { } rollBack && response.Result.Error == ErrorCode.Ok)
-                    return await WarnOfRestoredPlaintextAsync(group, rollBack.Prefix, response, abandoned);
-                return _secrets.Reveal(WarnOfPlaintext(proposed, response));
-            },
-            (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },
-            e =>
-            {
-                logger.CommandFailed(e, command.OperationCase);
-                // The command may have been proposed to the Raft log before the failure, so its outcome is unknown
-                // (safety rule 15).
-                return (ErrorCode.OutcomeUnknown,
-                    "An internal server error occurred while processing the command. The command may or may not have been applied.");
-            },
-            abandoned);
 
     private Task<QueryAnswer> QueryCheckedAsync(
         int? requestedGroup, Query query, Caller caller, bool showsSecrets, bool isCounted, CancellationToken abandoned) => RequestAsync(
