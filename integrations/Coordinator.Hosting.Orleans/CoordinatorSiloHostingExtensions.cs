@@ -26,7 +26,7 @@ public static class CoordinatorSiloHostingExtensions
     /// configuration section. Make the same call in every silo.
     /// </remarks>
     /// <param name="builder">The silo builder.</param>
-    /// <param name="connectionName">The name of a connection string in the configuration.</param>
+    /// <param name="connectionName">The name of a configured connection string, or the string itself.</param>
     /// <param name="configure">Returns a modified copy of the configured options, or is <see langword="null"/>.</param>
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="InvalidOperationException">The application already hosts Coordinator.</exception>

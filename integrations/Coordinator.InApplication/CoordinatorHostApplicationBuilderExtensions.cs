@@ -27,7 +27,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
     /// </remarks>
     /// <param name="builder">The host application builder.</param>
     /// <param name="connectionName">
-    /// The name of a connection string in the <c>ConnectionStrings</c> section of the configuration.
+    /// The name of a connection string in the <c>ConnectionStrings</c> section of the configuration, or the connection
+    /// string itself.
     /// </param>
     /// <param name="configure">
     /// A delegate that configures the options, or <see langword="null"/> to use the defaults.

@@ -52,12 +52,19 @@ internal static class InApplicationRegistration
 
     public static ILogger LogOf(IServiceProvider services) => services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLogMessages.Category);
 
-    public static void ReadConnectionString(InstanceOptions options, IConfiguration configuration, string name)
+    /// <param name="nameOrConnectionString">A configured name, or otherwise the connection string itself.</param>
+    public static void ReadConnectionString(InstanceOptions options, IConfiguration configuration, string nameOrConnectionString)
     {
-        options.ConnectionString = options.ConfiguredConnectionString = configuration.GetConnectionString(name) ?? "";
-        options.ReadAgain = () => configuration.GetConnectionString(name);
+        string? Read() => configuration.GetConnectionString(nameOrConnectionString) ?? (IsName(nameOrConnectionString) ? null : nameOrConnectionString);
+        options.ConnectionString = options.ConfiguredConnectionString = Read() ?? "";
+        options.ReadAgain = Read;
     }
 
-    public static string DescribeMissingConnectionString(string name) =>
-        $"The connection string \"{name}\" was not found. Set ConnectionStrings:{name} in appsettings.json, or ConnectionStrings__{name} in the environment.";
+    /// <summary>Returns the error for a missing connection string, which repeats only a name.</summary>
+    public static string DescribeMissingConnectionString(string name) => IsName(name)
+        ? $"The connection string \"{name}\" was not found. Set ConnectionStrings:{name} in appsettings.json, or ConnectionStrings__{name} in the environment."
+        : "The connection string is empty. Pass a connection string, or the name of one in the ConnectionStrings section.";
+
+    // Every format of a connection string, and every mistyped one with a password, has one of these separators.
+    private static bool IsName(string text) => text.AsSpan().IndexOfAny("=;@") < 0 && !text.Contains("://", StringComparison.Ordinal);
 }
