@@ -6,21 +6,21 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles connects and disconnects. All open requests are resent on the next connection.</summary>
 internal sealed partial class ClientStateMachine
 {
-    private bool IsLinkNeeded => _open.Count > 0 || _open.Unsent.Count > 0 || _leases.IsAny
+    private bool IsLinkNeeded => _operations.Count > 0 || _operations.Unsent.Count > 0 || _leases.IsAny
         || _groupCountWaiters.IsAny || _sessions.IsAnyAlive;
 
     /// <summary>Reports that the WebSocket connection identified by <paramref name="number"/> is open.</summary>
     public void Connected(int number, DualClockTimestamp now)
     {
         Advance(now);
-        if (_move.IsOpening(number))
+        if (_leaderSwitcher.IsOpening(number))
         {
-            _move.OnConnected();
-            _open.AddBarrier(_move);
+            _leaderSwitcher.OnConnected();
+            _operations.AddBarrier(_leaderSwitcher);
         }
         else
         {
-            _link.SendHello(number);
+            _connection.SendHello(number);
         }
         Work();
     }
@@ -31,16 +31,16 @@ internal sealed partial class ClientStateMachine
     public void Disconnected(int number, string reason, DualClockTimestamp now, bool isPermanent = false)
     {
         Advance(now);
-        if (_move.IsOpening(number))
-            _move.Fail(reason);
-        else if (_link.IsPresent(number))
+        if (_leaderSwitcher.IsOpening(number))
+            _leaderSwitcher.Fail(reason);
+        else if (_connection.IsPresent(number))
             OnDisconnected(reason, isPermanent);
         Work();
     }
 
     private void OnWelcome(Welcome welcome)
     {
-        if (!_link.IsGreeting)
+        if (!_connection.IsGreeting)
             return;
         if (welcome.ProtocolVersion != Limits.ProtocolVersion)
         {
@@ -53,7 +53,7 @@ internal sealed partial class ClientStateMachine
             DropLink(problem, isPermanent: true);
             return;
         }
-        if (_link.IsHinted && _cluster.IsAnother(welcome.ClusterId))
+        if (_connection.IsHinted && _cluster.IsAnother(welcome.ClusterId))
         {
             DropLink($"The server belongs to cluster {welcome.ClusterId}, which is not the cluster of the server that redirected the client.");
             return;
@@ -62,13 +62,13 @@ internal sealed partial class ClientStateMachine
             ForgetFormer(former);
         if (_cluster.LearnGroups(welcome.Groups))
             OnGroupsLearned();
-        _link.Begin(welcome.SiloId, welcome.Outage);
-        _move.OnWelcome();
+        _connection.Begin(welcome.SiloId, welcome.Outage);
+        _leaderSwitcher.OnWelcome();
         _quorum.Begin();
         // Send keep-alives first. A delayed keep-alive can cause the session to expire, whereas other requests only
         // take longer if they are delayed.
         _keepAliveSender.SendAll();
-        _open.SendAgain();
+        _operations.SendAgain();
     }
 
     /// <summary>
@@ -77,8 +77,8 @@ internal sealed partial class ClientStateMachine
     /// </summary>
     private void OnServed(string leaderHint)
     {
-        if (_move.OnResponse(leaderHint) && !IsStopping && !MustKeepConnection)
-            _move.Open();
+        if (_leaderSwitcher.OnResponse(leaderHint) && !IsStopping && !MustKeepConnection)
+            _leaderSwitcher.Open();
     }
 
     /// <summary>
@@ -87,7 +87,7 @@ internal sealed partial class ClientStateMachine
     /// waiting acquire requests keep their places in the queue (safety rule 16).
     /// </summary>
     private bool MustKeepConnection =>
-        _open.All.Any(operation => operation is ReleaseLeaseOperation { Lease: null } or ClusterAdminOperation { IsChange: true });
+        _operations.All.Any(operation => operation is ReleaseLeaseOperation { Lease: null } or ClusterAdminOperation { IsChange: true });
 
     /// <summary>
     /// Switches to the new connection, which leads directly to the leader, as soon as the old connection has no
@@ -96,19 +96,19 @@ internal sealed partial class ClientStateMachine
     /// </summary>
     private void ContinueMove()
     {
-        if (!IsStopping && _move.FollowRoute() && !MustKeepConnection)
-            _move.Open();
-        if (_move.IsConnected && MustKeepConnection)
+        if (!IsStopping && _leaderSwitcher.FollowRoute() && !MustKeepConnection)
+            _leaderSwitcher.Open();
+        if (_leaderSwitcher.IsConnected && MustKeepConnection)
         {
-            _move.Decline();
+            _leaderSwitcher.Decline();
         }
-        else if (_move.IsConnected && (_options.LocalServer is { IsForwardingStalled: true } || !_open.All.Any(MustDrain)))
+        else if (_leaderSwitcher.IsConnected && (_options.LocalServer is { IsForwardingStalled: true } || !_operations.All.Any(MustDrain)))
         {
             LeaveLink();
-            _move.Finish();
+            _leaderSwitcher.Finish();
         }
-        if (!_move.IsConnected)
-            _open.RemoveBarrier(_move);
+        if (!_leaderSwitcher.IsConnected)
+            _operations.RemoveBarrier(_leaderSwitcher);
     }
 
     // An application instance switches without being busy, so it also waits for other writes. The rejection of a resent
@@ -118,33 +118,33 @@ internal sealed partial class ClientStateMachine
 
     private void CheckLink()
     {
-        _move.CheckTime();
-        if ((_link.FindTimeout() ?? _quorum.FindTimeout()) is { } reason)
+        _leaderSwitcher.CheckTime();
+        if ((_connection.FindTimeout() ?? _quorum.FindTimeout()) is { } reason)
             DropLink(reason);
     }
 
-    private TimeSpan NextLinkDue() => _link.IsIdle && IsLinkNeeded
-        ? _link.NextTry
-        : Earlier(Earlier(_link.ResponseDeadline, _move.NextDue), Earlier(_quorum.ResponseDeadline, QuorumCheckDue()));
+    private TimeSpan NextLinkDue() => _connection.IsIdle && IsLinkNeeded
+        ? _connection.NextTry
+        : Earlier(Earlier(_connection.ResponseDeadline, _leaderSwitcher.NextDue), Earlier(_quorum.ResponseDeadline, QuorumCheckDue()));
 
     private TimeSpan QuorumCheckDue() => IsStopping ? TimeSpan.MaxValue : _quorum.QuorumCheckDue;
 
     private void CheckQuorum()
     {
         if (_clock.Monotonic >= QuorumCheckDue())
-            _open.Add(_quorum.CreateCheck(_open.NewId()));
+            _operations.Add(_quorum.CreateCheck(_operations.NewId()));
     }
 
     private void DropLink(string reason, bool isPermanent = false)
     {
-        _link.Disconnect();
+        _connection.Disconnect();
         OnDisconnected(reason, isPermanent);
     }
 
     private void OnDisconnected(string reason, bool isPermanent)
     {
-        _move.OnDisconnected();
-        _link.End(reason, isPermanent);
+        _leaderSwitcher.OnDisconnected();
+        _connection.End(reason, isPermanent);
         LeaveLink();
     }
 
@@ -155,8 +155,8 @@ internal sealed partial class ClientStateMachine
     {
         _keepAliveSender.OnDisconnected();
         if (_quorum.End() is { } question)
-            _open.Close(question);
-        _open.OnDisconnected();
+            _operations.Close(question);
+        _operations.OnDisconnected();
         foreach (Session session in _sessions)
             session.IsCreateOnWire = false;
     }

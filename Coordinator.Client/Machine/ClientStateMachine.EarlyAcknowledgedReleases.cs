@@ -9,41 +9,41 @@ namespace Coordinator.Client.Machine;
 internal sealed partial class ClientStateMachine
 {
     /// <summary>Whether the release of a lock or lease was requested but is not known to be committed.</summary>
-    public bool HasOpenReleases => _open.All.Any(operation => operation is ReleaseOperation or ReleaseLeaseOperation);
+    public bool HasOpenReleases => _operations.All.Any(operation => operation is ReleaseOperation or ReleaseLeaseOperation);
 
     /// <summary>Requests the immediate commit of all open releases.</summary>
     public void CommitReleases(DualClockTimestamp now)
     {
         Advance(now);
-        foreach (ReleaseOperation release in _open.InOrder().OfType<ReleaseOperation>())
-            _open.Repeat(release);
+        foreach (ReleaseOperation release in _operations.InOrder().OfType<ReleaseOperation>())
+            _operations.Repeat(release);
         Work();
     }
 
     private void OnOrdered(ReleaseOperation release, CommandAnswer response)
     {
-        _link.OnSuccess();
+        _connection.OnSuccess();
         OnServed(response.LeaderHint);
         bool isAccepted = release.Mode == ReleaseMode.Ordered && release.Session!.IsAlive
-            && _open.Unconfirmed.TryAdd(release, response.Position?.Term ?? 0);
+            && _operations.Unconfirmed.TryAdd(release, response.Position?.Term ?? 0);
         (release.Mode, release.Failures) = (ReleaseMode.Repeated, 0);
         if (!isAccepted)
         {
-            _open.Repeat(release);
+            _operations.Repeat(release);
             return;
         }
         _callers.Complete(release, new CallResult.Released());
         release.RetryAt = _clock.Monotonic + _options.ReleaseRepeatDelay;
-        _open.Arm(release);
+        _operations.Arm(release);
     }
 
     /// <summary>Closes the releases that were ordered before a command that is now committed.</summary>
     private void ConfirmReleases(CommandOperation command, CommandAnswer response)
     {
-        while (_open.Unconfirmed.FindConfirmedBy(command, response.Position) is { } release)
+        while (_operations.Unconfirmed.FindConfirmedBy(command, response.Position) is { } release)
         {
             Session session = release.Session!;
-            _holdings.EndRelease(release);
+            _grants.EndRelease(release);
             EndWhenDrained(session);
         }
     }
@@ -51,7 +51,7 @@ internal sealed partial class ClientStateMachine
     /// <summary>Repeats the unconfirmed releases without further delay.</summary>
     private void RepeatReleases()
     {
-        foreach (ReleaseOperation release in _open.Unconfirmed.All)
-            _open.Repeat(release);
+        foreach (ReleaseOperation release in _operations.Unconfirmed.All)
+            _operations.Repeat(release);
     }
 }

@@ -24,9 +24,9 @@ internal sealed partial class ClientStateMachine
                 continue;
             _callers.Complete(operation, new CallResult.Elsewhere(scope));
             if (operation is AcquireOperation acquire)
-                _holdings.Withdraw(acquire);
+                _grants.Withdraw(acquire);
             else
-                _open.Close(operation);
+                _operations.Close(operation);
         }
     }
 
@@ -36,7 +36,7 @@ internal sealed partial class ClientStateMachine
     /// </summary>
     private ClientOperation[] NeverSent() =>
     [
-        .. _open.All.Concat(_open.Unsent).Concat(_holdings.WaitingLocally).Distinct()
+        .. _operations.All.Concat(_operations.Unsent).Concat(_grants.WaitingLocally).Distinct()
             .OrderBy(operation => operation.Id),
     ];
 
@@ -44,8 +44,8 @@ internal sealed partial class ClientStateMachine
 
     private void ForgetFormer(string former)
     {
-        _effects.Log(new ClientDiagnosticEvent.ClusterChanged(_options.NameOf(_link.Endpoint), _cluster.Id, former));
-        foreach (QueryOperation query in _open.All.OfType<QueryOperation>())
+        _effects.Log(new ClientDiagnosticEvent.ClusterChanged(_options.NameOf(_connection.Endpoint), _cluster.Id, former));
+        foreach (QueryOperation query in _operations.All.OfType<QueryOperation>())
             query.Query.SeenIndex = query.MinIndex = 0;
         _streams.EndForeign();
         if (_options.LocalServer is { IsResettable: true } && !IsStopping)

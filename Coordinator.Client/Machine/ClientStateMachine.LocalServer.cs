@@ -13,7 +13,7 @@ internal sealed partial class ClientStateMachine
     public void OnTakeoverProof(TakeoverProof? proof, DualClockTimestamp now)
     {
         Advance(now);
-        if (_takeovers.OnProof(proof) && _link.IsReady && !_stopped)
+        if (_takeovers.OnProof(proof) && _connection.IsReady && !_stopped)
             _keepAliveSender.SendAll();
         Work();
     }
@@ -27,7 +27,7 @@ internal sealed partial class ClientStateMachine
         operation.Deadline = ClientStateMachineClock.Later(operation.Deadline, next);
         if (operation is AcquireOperation acquire)
             acquire.CancelAt = ClientStateMachineClock.Later(acquire.CancelAt, next);
-        _open.Arm(operation);
+        _operations.Arm(operation);
     }
 
     /// <summary>
@@ -37,12 +37,12 @@ internal sealed partial class ClientStateMachine
     private void OnDatabaseReset()
     {
         const string Reason = "The database was reset.";
-        foreach (ClientOperation operation in _open.InOrder())
+        foreach (ClientOperation operation in _operations.InOrder())
         {
             if (operation is WriteOperation { Caller: not null } write)
-                _open.SendInNextSession(write);
+                _operations.SendInNextSession(write);
             else if (operation is AcquireOperation { Caller: not null, Cancel: null, Upgrades: null } acquire)
-                _holdings.AcquireInNextSession(acquire);
+                _grants.AcquireInNextSession(acquire);
         }
         foreach (Session session in _sessions.ToArray())
             Lose(session, Reason);

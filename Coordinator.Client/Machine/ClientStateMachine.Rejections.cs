@@ -16,7 +16,7 @@ internal sealed partial class ClientStateMachine
         if (operation is AcquireOperation { Caller: null })
             operation.RetryAt = TimeSpan.MaxValue;
         else
-            _open.RetryLater(operation);
+            _operations.RetryLater(operation);
         if (code == ErrorCode.Overloaded && operation is not AcquireOperation { IsTry: false })
             AbandonNewestWait();
         // A new leader might lack the releases that this command must follow. The server is healthy (safety rule 32).
@@ -31,7 +31,7 @@ internal sealed partial class ClientStateMachine
     {
         if (code is not (ErrorCode.Overloaded or ErrorCode.TooManyOpenRequests))
             _quorum.CheckBy(_clock.Monotonic);
-        if (_link.OnRejection(code, message, leaderHint, () => _open.All.Any(MustDrain)) is { } reason)
+        if (_connection.OnRejection(code, message, leaderHint, () => _operations.All.Any(MustDrain)) is { } reason)
             DropLink(reason);
     }
 
@@ -43,16 +43,16 @@ internal sealed partial class ClientStateMachine
     /// </summary>
     private void AbandonNewestWait()
     {
-        AcquireOperation[] waits = [.. _open.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true })];
+        AcquireOperation[] waits = [.. _operations.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true })];
         if (waits.Length < MinCrowdingWaits)
             return;
         AcquireOperation last = waits.MaxBy(acquire => acquire.Id)!;
-        _open.Abandon(last);
-        _open.OffWire(last);
+        _operations.Abandon(last);
+        _operations.OffWire(last);
         // An acquire request that has no caller is being canceled. It is resent only if the cancel request finds no
         // record of it in the cluster.
         last.RetryAt = last.Caller is null ? TimeSpan.MaxValue : _clock.Monotonic + _options.MaxBackoff;
-        _open.Arm(last);
+        _operations.Arm(last);
     }
 
     /// <summary>
@@ -77,13 +77,13 @@ internal sealed partial class ClientStateMachine
         // delayed copies. The client therefore reissues the request under a new ID. An acquire request that is being
         // canceled is dropped instead.
         if (command is CancelOperation { Acquire: { IsResolved: false, Slot: { } slot } } cancel && slot.RequestId == answeredBelow)
-            _holdings.OnCancelResponse(cancel, new CommandResult { Outcome = Outcome.Cancelled });
+            _grants.OnCancelResponse(cancel, new CommandResult { Outcome = Outcome.Cancelled });
         else if (command.Slot.RequestId != answeredBelow)
             return;
         else if (command is not AcquireOperation acquire)
-            _open.Reissue(command);
+            _operations.Reissue(command);
         else if (acquire is { Caller: not null, Cancel: null })
-            _holdings.Reacquire(acquire);
+            _grants.Reacquire(acquire);
     }
 
     /// <summary>Handles a server's report that a frame or the connection is invalid.</summary>
@@ -92,12 +92,12 @@ internal sealed partial class ClientStateMachine
         if (_sessions.Current is { Phase: SessionPhase.Opening, IsCreateOnWire: true } opening
             && opening.CorrelationId == correlationId && !ErrorCodeClassifier.IsTransient(failure.Code))
         {
-            _link.CancelExpectedResponse();
+            _connection.CancelExpectedResponse();
             FailOpening(opening, failure.Code, failure.Message);
         }
-        else if (_open.FindSent(correlationId) is { } operation)
+        else if (_operations.FindSent(correlationId) is { } operation)
         {
-            _open.OffWire(operation);
+            _operations.OffWire(operation);
             OnFailedOperation(operation, failure);
         }
         else
@@ -119,22 +119,22 @@ internal sealed partial class ClientStateMachine
         }
         if (operation is SessionGrantsWatchOperation { Session: { } session })
         {
-            _holdings.ObserveLater(session, failure.Code, failure.Message);
+            _grants.ObserveLater(session, failure.Code, failure.Message);
             return;
         }
         _callers.Complete(operation, new CallResult.Rejected(failure.Code, failure.Message));
         if (operation is QueryOperation query)
-            _holdings.OnRejected(query);
+            _grants.OnRejected(query);
         if (operation is WriteOperation { Sends: > 1 })
-            _open.CloseInDoubt(operation);
+            _operations.CloseInDoubt(operation);
         else if (operation is not AcquireOperation acquire)
-            _open.Close(operation);
+            _operations.Close(operation);
         // An earlier attempt of this acquire request might have been accepted and still be queued in the cluster, so
         // cancel it.
         else if (acquire.Sends > 1 || acquire.Cancel is not null)
-            _holdings.Withdraw(acquire);
+            _grants.Withdraw(acquire);
         else
-            _holdings.Resolve(acquire);
+            _grants.Resolve(acquire);
     }
 
     /// <summary>
@@ -144,7 +144,7 @@ internal sealed partial class ClientStateMachine
     /// </summary>
     private void RejectTooLarge(Failure failure)
     {
-        foreach (ClientOperation operation in _open.InOrder())
+        foreach (ClientOperation operation in _operations.InOrder())
         {
             if (operation is not WriteOperation { IsOnWire: true } || operation.Frame!.CalculateSize() <= Limits.RequestBytesMax)
                 continue;
@@ -152,9 +152,9 @@ internal sealed partial class ClientStateMachine
                 ? new CallResult.OutcomeUnknown("The write is too large for this server. Another server may have applied an earlier attempt.")
                 : new CallResult.Rejected(failure.Code, failure.Message));
             if (operation.Sends > 1)
-                _open.CloseInDoubt(operation);
+                _operations.CloseInDoubt(operation);
             else
-                _open.Close(operation);
+                _operations.Close(operation);
         }
     }
 }

@@ -12,7 +12,7 @@ internal sealed partial class ClientStateMachine
     public void Submit(ClientOperation operation, object caller, DualClockTimestamp now)
     {
         Advance(now);
-        operation.Id = _open.NewId();
+        operation.Id = _operations.NewId();
         bool hasRoom = _callers.Add(operation, caller);
         if (IsStopping)
             _callers.Complete(operation, new CallResult.Stopped());
@@ -82,31 +82,31 @@ internal sealed partial class ClientStateMachine
                 _groupCountWaiters.Begin(greet);
                 break;
             case QueryOperation query:
-                _open.Add(query);
+                _operations.Add(query);
                 break;
             case ClusterAdminOperation cluster:
                 cluster.Frame = new ClientFrame { CorrelationId = cluster.Id, Cluster = cluster.Request, TraceParent = cluster.TraceParent };
-                _open.Add(cluster);
+                _operations.Add(cluster);
                 break;
             case AcquireOperation acquire:
-                _holdings.BeginAcquire(acquire);
+                _grants.BeginAcquire(acquire);
                 break;
             case ReleaseOperation release:
-                _holdings.BeginRelease(release);
+                _grants.BeginRelease(release);
                 break;
             case GrantUpdateOperation holding:
-                _holdings.BeginOperation(holding);
+                _grants.BeginOperation(holding);
                 break;
             case LeaseOperation lease:
                 _leases.Begin(lease);
                 break;
             case CommandOperation command:
-                _open.Enqueue(command);
+                _operations.Enqueue(command);
                 break;
             // A watch waits for the cluster without a timeout.
             case StreamOperation stream:
                 stream.Deadline = TimeSpan.MaxValue;
-                _open.Add(stream);
+                _operations.Add(stream);
                 break;
         }
     }
@@ -114,16 +114,16 @@ internal sealed partial class ClientStateMachine
     private void OnDue(ClientOperation operation)
     {
         AwaitLocalStart(operation);
-        if (operation.Caller is not null && operation is AcquireOperation acquire && _holdings.OnAcquireDue(acquire))
+        if (operation.Caller is not null && operation is AcquireOperation acquire && _grants.OnAcquireDue(acquire))
             return;
         if (operation.Caller is not null && _clock.Monotonic >= operation.Deadline)
-            Abandon(operation, $"{DescribeTimeout(operation)} {_link.Problem}".TrimEnd());
-        if (_open.Contains(operation) && _open.ResendIfDue(operation))
+            Abandon(operation, $"{DescribeTimeout(operation)} {_connection.Problem}".TrimEnd());
+        if (_operations.Contains(operation) && _operations.ResendIfDue(operation))
         {
             // The server responds to other requests but not to this one. It might have lost contact with the quorum, so
             // reconnect and try another server.
             DropLink($"The server did not respond to a request within {DurationFormat.Of(_options.RequestTimeout)}.");
-            _open.Arm(operation);
+            _operations.Arm(operation);
         }
     }
 
@@ -144,7 +144,7 @@ internal sealed partial class ClientStateMachine
             GrantUpdateOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
                 new CallResult.OutcomeUnknown($"{problem} The request was sent and may or may not have been applied."),
             ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new CallResult.Released(),
-            _ => new CallResult.TimedOut(problem, _link.Rejection, _link.IsReady),
+            _ => new CallResult.TimedOut(problem, _connection.Rejection, _connection.IsReady),
         });
         Withdraw(operation);
     }
@@ -155,7 +155,7 @@ internal sealed partial class ClientStateMachine
         switch (operation)
         {
             case AcquireOperation acquire:
-                _holdings.Withdraw(acquire);
+                _grants.Withdraw(acquire);
                 break;
             // A release is retried until it is confirmed, so that the lock does not stay held until the session ends.
             case ReleaseOperation:
@@ -165,7 +165,7 @@ internal sealed partial class ClientStateMachine
             // A lease request that was sent stays open. If the lease was granted, the client releases it as soon as the
             // response arrives.
             case AcquireLeaseOperation { Sends: > 0 }:
-                _open.Arm(operation);
+                _operations.Arm(operation);
                 break;
             case GroupCountOperation greet:
                 _groupCountWaiters.Withdraw(greet);
@@ -174,8 +174,8 @@ internal sealed partial class ClientStateMachine
                 _streams.Withdraw(stream);
                 break;
             default:
-                _open.Withdraw(operation);
-                _holdings.AbandonHandover(operation);
+                _operations.Withdraw(operation);
+                _grants.AbandonHandover(operation);
                 break;
         }
     }

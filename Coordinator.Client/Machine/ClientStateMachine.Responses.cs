@@ -9,7 +9,7 @@ internal sealed partial class ClientStateMachine
     public void Received(int number, ServerFrame frame, DualClockTimestamp now)
     {
         Advance(now);
-        if (!IsForeign(frame) && _link.RecordFrame(number))
+        if (!IsForeign(frame) && _connection.RecordFrame(number))
             OnFrame(frame);
         Work();
     }
@@ -19,7 +19,7 @@ internal sealed partial class ClientStateMachine
     /// network, even a partial frame shows that the server is alive. This method does not advance the state machine's
     /// clock.
     /// </summary>
-    public void RecordIdleTime(int number, TimeSpan silence, DualClockTimestamp now) => _link.RecordPartialFrame(number, now.Monotonic - silence);
+    public void RecordIdleTime(int number, TimeSpan silence, DualClockTimestamp now) => _connection.RecordPartialFrame(number, now.Monotonic - silence);
 
     private void OnFrame(ServerFrame frame)
     {
@@ -65,7 +65,7 @@ internal sealed partial class ClientStateMachine
             OnCreateResponse(opening, response, result);
             return;
         }
-        ClientOperation? operation = _open.FindSent(correlationId);
+        ClientOperation? operation = _operations.FindSent(correlationId);
         if (operation is LeaseOperation lease)
         {
             OnLeaseResponse(lease, response, result);
@@ -73,7 +73,7 @@ internal sealed partial class ClientStateMachine
         }
         if (operation is not CommandOperation command || (result.Error == ErrorCode.Ok && result.Outcome == Outcome.Queued))
             return;
-        _open.OffWire(command);
+        _operations.OffWire(command);
         if (result.Outcome == Outcome.Ordered && command is ReleaseOperation release)
         {
             OnOrdered(release, response);
@@ -90,14 +90,14 @@ internal sealed partial class ClientStateMachine
                 OnFullTable(command);
             return;
         }
-        _link.OnSuccess();
+        _connection.OnSuccess();
         OnServed(response.LeaderHint);
         _quorum.OnQuorumConfirmed();
         _cluster.Observe(response.Position);
         if (result.Error == ErrorCode.Ok)
             ConfirmReleases(command, response);
-        if (result.Outcome == Outcome.Granted && _holdings.IsInDoubt(command))
-            _open.RetryLater(command);
+        if (result.Outcome == Outcome.Granted && _grants.IsInDoubt(command))
+            _operations.RetryLater(command);
         else if (result.Error == ErrorCode.SessionNotFound)
             OnSessionEndedResponse(command);
         else
@@ -110,20 +110,20 @@ internal sealed partial class ClientStateMachine
         switch (command)
         {
             case AcquireOperation or CancelOperation or ReleaseOperation or GrantUpdateOperation or AdvanceLogTimeOperation:
-                _holdings.OnResponse(command, response, result);
+                _grants.OnResponse(command, response, result);
                 break;
             // Any other error code means that the server rejected the revocation before it reached the log, so send it
             // again.
             case AbandonRequestOperation when result.Error is not (ErrorCode.Ok or ErrorCode.NotWaiting or ErrorCode.RequestMismatch):
-                _open.Reissue(command);
+                _operations.Reissue(command);
                 break;
             case AbandonRequestOperation:
-                _open.Close(command);
+                _operations.Close(command);
                 break;
             case WriteOperation { Sends: > 1 } when result.Error == ErrorCode.RequestIdStale:
                 _callers.Complete(command,
                     new CallResult.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
-                _open.Close(command);
+                _operations.Close(command);
                 break;
             // The application instances did not approve this resent settings change. The server requests their
             // approval before it passes a change to the Raft group, so this rejection does not show whether the group
@@ -131,17 +131,17 @@ internal sealed partial class ClientStateMachine
             case WriteOperation { Sends: > 1 } when result.Error is ErrorCode.ReleaseNotChecked or ErrorCode.ReleaseRefused:
                 _callers.Complete(command, new CallResult.OutcomeUnknown(
                     "The instances that use these settings did not approve the resent change. An earlier attempt may have been applied."));
-                _open.CloseInDoubt(command);
+                _operations.CloseInDoubt(command);
                 break;
             // A server can reject a resent write without consulting the log, while an earlier attempt is still in
             // transit and could be applied.
             case WriteOperation { Sends: > 1 } when result.Error != ErrorCode.Ok:
                 _callers.Complete(command, new CallResult.Responded(response, session.Id));
-                _open.CloseInDoubt(command);
+                _operations.CloseInDoubt(command);
                 break;
             default:
                 _callers.Complete(command, new CallResult.Responded(response, session.Id));
-                _open.Close(command);
+                _operations.Close(command);
                 break;
         }
         EndWhenDrained(session);
@@ -156,7 +156,7 @@ internal sealed partial class ClientStateMachine
     {
         Session session = command.Session!;
         if (command is WriteOperation { Sends: 1, Caller: not null })
-            _open.SendInNextSession(command);
+            _operations.SendInNextSession(command);
         if (session.IsAlive)
             Lose(session, "The cluster ended the session.");
         else
@@ -165,14 +165,14 @@ internal sealed partial class ClientStateMachine
 
     private void OnLeaseResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
     {
-        _open.OffWire(operation);
+        _operations.OffWire(operation);
         if (ErrorCodeClassifier.IsTransient(result.Error))
         {
-            _open.RetryLater(operation);
+            _operations.RetryLater(operation);
             OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }
-        _link.OnSuccess();
+        _connection.OnSuccess();
         OnServed(response.LeaderHint);
         _quorum.OnQuorumConfirmed();
         _cluster.Observe(response.Position);
@@ -195,7 +195,7 @@ internal sealed partial class ClientStateMachine
         }
         else
         {
-            _link.OnSuccess();
+            _connection.OnSuccess();
             _quorum.OnQuorumConfirmed();
             _keepAliveSender.Extend(session, sent, response.TtlUs);
         }
@@ -203,9 +203,9 @@ internal sealed partial class ClientStateMachine
 
     private void OnQueryResponse(long correlationId, QueryAnswer response)
     {
-        if (_open.FindSent(correlationId) is not QueryOperation query)
+        if (_operations.FindSent(correlationId) is not QueryOperation query)
             return;
-        _open.OffWire(query);
+        _operations.OffWire(query);
         if (ErrorCodeClassifier.IsTransient(response.Error))
         {
             if (_quorum.IsQuorumCheck(query))
@@ -216,18 +216,18 @@ internal sealed partial class ClientStateMachine
         if (UnconfirmedReleases.WasOvertakenBy(query, response.Position))
         {
             RepeatReleases();
-            _open.RetryLater(query);
+            _operations.RetryLater(query);
             return;
         }
         // Do not count a successful quorum check as a normal successful response. The server might still reject the
         // other requests that it rejected earlier.
         if (_quorum.IsQuorumCheck(query))
         {
-            _quorum.OnQuorumCheckCompleted(_open.All.Any(operation => operation is StreamOperation));
+            _quorum.OnQuorumCheckCompleted(_operations.All.Any(operation => operation is StreamOperation));
         }
         else
         {
-            _link.OnSuccess();
+            _connection.OnSuccess();
             OnServed(response.LeaderHint);
         }
         if (query.Query.Serializable)
@@ -235,9 +235,9 @@ internal sealed partial class ClientStateMachine
         else
             _quorum.OnQuorumConfirmed();
         _cluster.Observe(response.Position);
-        if (query.Measures is { Holding: { Node: not null, Unmeasured: not null } unmeasured } && _holdings.IsInDoubt(unmeasured.Session))
+        if (query.Measures is { Holding: { Node: not null, Unmeasured: not null } unmeasured } && _grants.IsInDoubt(unmeasured.Session))
         {
-            _open.RetryLater(query);
+            _operations.RetryLater(query);
             return;
         }
         if (query.IsForCaller)
@@ -245,8 +245,8 @@ internal sealed partial class ClientStateMachine
         _callers.Complete(query, IsRolledBack(query, response)
             ? new CallResult.Rejected(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
             : new CallResult.Read(response, _cluster.Id));
-        _open.Close(query);
-        _holdings.OnResponse(query, response);
+        _operations.Close(query);
+        _grants.OnResponse(query, response);
     }
 
     private static bool IsRolledBack(QueryOperation asked, QueryAnswer response) =>
@@ -254,16 +254,16 @@ internal sealed partial class ClientStateMachine
 
     private void OnClusterResponse(long correlationId, ClusterAnswer response)
     {
-        if (_open.FindSent(correlationId) is not ClusterAdminOperation cluster)
+        if (_operations.FindSent(correlationId) is not ClusterAdminOperation cluster)
             return;
-        _open.OffWire(cluster);
+        _operations.OffWire(cluster);
         if (ErrorCodeClassifier.IsTransient(response.Error))
         {
             OnTransientRejection(cluster, response.Error, response.Message, "");
             return;
         }
-        _link.OnSuccess();
+        _connection.OnSuccess();
         _callers.Complete(cluster, new CallResult.Administered(response));
-        _open.Close(cluster);
+        _operations.Close(cluster);
     }
 }

@@ -22,7 +22,7 @@ internal sealed partial class ClientStateMachine
                 Abandon(session, Reason);
                 break;
             case HeldGrant { Node: not null } holding:
-                _holdings.Lose(holding, Reason, isOverInLog: false);
+                _grants.Lose(holding, Reason, isOverInLog: false);
                 break;
             case Lease { IsOver: false } lease:
                 _leases.Abandon(lease, Reason);
@@ -41,7 +41,7 @@ internal sealed partial class ClientStateMachine
             "The handle was garbage-collected without being disposed, so the client released it. Keep a reference to the handle and dispose it.";
         Advance(now);
         if (subject is HeldGrant { Node: not null } holding)
-            _holdings.Lose(holding, Reason, isOverInLog: false);
+            _grants.Lose(holding, Reason, isOverInLog: false);
         else if (subject is Lease { IsOver: false } lease)
             _leases.Abandon(lease, Reason);
         Work();
@@ -85,7 +85,7 @@ internal sealed partial class ClientStateMachine
         long[] unreceived = FindUnreceived(session);
         Lose(session, reason, isOverInLog: false);
         foreach (long acquire in unreceived)
-            _open.Revoke(session, acquire);
+            _operations.Revoke(session, acquire);
         session.IsToBeEnded = !isToExpire;
         EndWhenDrained(session);
     }
@@ -97,7 +97,7 @@ internal sealed partial class ClientStateMachine
     private long[] FindUnreceived(Session session)
     {
         List<long> acquires = [.. session.Holdings.Where(IsUnreceived).Select(holding => holding.RequestId)];
-        foreach (ClientOperation operation in _open.All)
+        foreach (ClientOperation operation in _operations.All)
         {
             if (operation is not CommandOperation command || command.Session != session)
                 continue;
@@ -139,7 +139,7 @@ internal sealed partial class ClientStateMachine
             return;
         _effects.Add(new ClientEffect.SessionLost(session, reason));
         _effects.Log(new ClientDiagnosticEvent.SessionLost(session.Id, reason, isWanted));
-        foreach (ClientOperation operation in _open.InOrder())
+        foreach (ClientOperation operation in _operations.InOrder())
         {
             if (operation is not CommandOperation command || command.Session != session)
                 continue;
@@ -149,12 +149,12 @@ internal sealed partial class ClientStateMachine
             if (!isOverInLog && command is ReleaseOperation { Unconfirmed: not null } ordered)
             {
                 _callers.Complete(ordered, new CallResult.Released());
-                _open.Repeat(ordered);
+                _operations.Repeat(ordered);
                 continue;
             }
             // Keep this delayed release request open so that it is still sent. Otherwise, the lock could stay held
             // until the session expires in the cluster.
-            if (!isOverInLog && command is ReleaseOperation && _open.IsHeld(command))
+            if (!isOverInLog && command is ReleaseOperation && _operations.IsHeld(command))
             {
                 _callers.Complete(command, new CallResult.Released());
                 continue;
@@ -162,12 +162,12 @@ internal sealed partial class ClientStateMachine
             // Revoke the write. The session might still exist in the cluster, where a delayed copy of this write could
             // overwrite a write of the next session.
             if (!isOverInLog && command is WriteOperation { Sends: > 0 })
-                _open.Revoke(session, command.Slot!.RequestId);
+                _operations.Revoke(session, command.Slot!.RequestId);
             EndWithSession(command);
         }
         while (session.Holdings.First is { } node)
-            _holdings.Drop(node.Value);
-        _holdings.StopObserving(session);
+            _grants.Drop(node.Value);
+        _grants.StopObserving(session);
     }
 
     private void EndWithSession(CommandOperation operation)
@@ -175,29 +175,29 @@ internal sealed partial class ClientStateMachine
         switch (operation)
         {
             case WriteOperation { Sends: 0, Caller: not null } when !IsStopping:
-                _open.SendInNextSession(operation);
+                _operations.SendInNextSession(operation);
                 break;
             case WriteOperation:
                 _callers.Complete(operation, new CallResult.OutcomeUnknown(
                     "The session was lost while the write was in flight. The write may or may not have been applied."));
-                _open.Close(operation);
+                _operations.Close(operation);
                 break;
             case ReleaseOperation release:
-                _holdings.EndRelease(release);
+                _grants.EndRelease(release);
                 break;
             case GrantUpdateOperation:
                 _callers.Complete(operation, new CallResult.Rejected(ErrorCode.SessionNotFound, Session.LossText));
-                _open.Close(operation);
+                _operations.Close(operation);
                 break;
             case AcquireOperation acquire:
-                _holdings.EndWithSession(acquire);
+                _grants.EndWithSession(acquire);
                 break;
             case CancelOperation cancel:
-                _open.Close(cancel);
-                _holdings.FinishCancel(cancel);
+                _operations.Close(cancel);
+                _grants.FinishCancel(cancel);
                 break;
             default:
-                _open.Close(operation);
+                _operations.Close(operation);
                 break;
         }
     }
@@ -218,7 +218,7 @@ internal sealed partial class ClientStateMachine
     {
         if (session.Id == 0)
             return;
-        EndSessionOperation end = new() { Id = _open.NewId() };
-        _open.Add(end, session);
+        EndSessionOperation end = new() { Id = _operations.NewId() };
+        _operations.Add(end, session);
     }
 }

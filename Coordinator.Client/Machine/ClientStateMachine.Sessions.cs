@@ -8,9 +8,9 @@ internal sealed partial class ClientStateMachine
 {
     private void OpenSessionIfNeeded()
     {
-        if (_open.Unsent.Count == 0 || IsStopping)
+        if (_operations.Unsent.Count == 0 || IsStopping)
             return;
-        Session session = _sessions.Current ?? _sessions.Begin(_open.NewId());
+        Session session = _sessions.Current ?? _sessions.Begin(_operations.NewId());
         if (session is { Phase: SessionPhase.Opening, IsCreateOnWire: false } && _clock.Monotonic >= session.CreateRetryAt)
             SendCreate(session);
     }
@@ -20,27 +20,27 @@ internal sealed partial class ClientStateMachine
         // If the first attempt did create the session, half of that session's lifetime has already passed. Request a
         // new session instead of retrying.
         if (session.FirstSent is { } first && _clock.Now.Since(first) >= _options.Validity(session.Ttl) / 2)
-            session = _sessions.Begin(_open.NewId());
+            session = _sessions.Begin(_operations.NewId());
         session.FirstSent ??= _clock.Now;
         session.IsCreateOnWire = true;
-        _link.Expect();
-        ClientFrame frame = _open.NewFrame(session.CorrelationId);
+        _connection.Expect();
+        ClientFrame frame = _operations.NewFrame(session.CorrelationId);
         frame.TraceParent = Telemetry.RequestTracing.Untraced;
         frame.Command = session.BuildCreateCommand(_options.ClientName);
-        _link.Send(frame);
+        _connection.Send(frame);
     }
 
     private void OnCreateResponse(Session session, CommandAnswer response, CommandResult result)
     {
         session.IsCreateOnWire = false;
-        _link.CancelExpectedResponse();
+        _connection.CancelExpectedResponse();
         if (ErrorCodeClassifier.IsTransient(result.Error))
         {
             session.CreateRetryAt = _clock.Monotonic + _backoff.Pause(++session.CreateFailures);
             OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }
-        _link.OnSuccess();
+        _connection.OnSuccess();
         _quorum.OnQuorumConfirmed();
         if (result.Error != ErrorCode.Ok || result.SessionId <= 0)
         {
@@ -69,7 +69,7 @@ internal sealed partial class ClientStateMachine
             RejectUnsent(rejected);
             return;
         }
-        foreach (AcquireOperation acquire in _open.Unsent.OfType<AcquireOperation>().ToArray())
+        foreach (AcquireOperation acquire in _operations.Unsent.OfType<AcquireOperation>().ToArray())
             RejectUnsent(acquire, rejected);
     }
 
@@ -81,39 +81,39 @@ internal sealed partial class ClientStateMachine
 
     private void RejectUnsent(CallResult.Rejected rejected)
     {
-        while (_open.FirstUnsent is { } first)
+        while (_operations.FirstUnsent is { } first)
             RejectUnsent(first, rejected);
     }
 
     private void RejectUnsent(CommandOperation operation, CallResult.Rejected rejected)
     {
         _callers.Complete(operation, rejected);
-        _open.Close(operation);
+        _operations.Close(operation);
         if (operation is AcquireOperation acquire)
-            _holdings.LeaveQueues(acquire);
+            _grants.LeaveQueues(acquire);
     }
 
     private void SendUnsent()
     {
-        while (_open.FirstUnsent is { } operation && _sessions.Current is { Phase: SessionPhase.Open, Window.HasRoom: true } session)
+        while (_operations.FirstUnsent is { } operation && _sessions.Current is { Phase: SessionPhase.Open, Window.HasRoom: true } session)
         {
-            _open.Dequeue(operation);
+            _operations.Dequeue(operation);
             if (operation is OpenSessionOperation)
             {
                 _callers.Complete(operation, new CallResult.Opened(session));
-                _open.Close(operation);
+                _operations.Close(operation);
                 continue;
             }
-            _open.Assign(operation, SessionOf(operation, session));
+            _operations.Assign(operation, SessionOf(operation, session));
             if (operation is AcquireOperation acquire)
             {
                 acquire.Joins = acquire.FindHeld(holding => holding.Session == acquire.Session);
-                _holdings.SetWaitLimits(acquire);
+                _grants.SetWaitLimits(acquire);
             }
-            _open.Add(operation);
+            _operations.Add(operation);
         }
         // Unconfirmed releases occupy the request window, and can keep out the commands that would confirm them.
-        if (_open.FirstUnsent is not null && _open.Unconfirmed.NeedsRepetition)
+        if (_operations.FirstUnsent is not null && _operations.Unconfirmed.NeedsRepetition)
             RepeatReleases();
     }
 
@@ -141,12 +141,12 @@ internal sealed partial class ClientStateMachine
         {
             if (!session.IsAlive)
             {
-                if (!session.IsCreateOnWire && _open.Unsent.Count > 0 && _link.IsReady)
+                if (!session.IsCreateOnWire && _operations.Unsent.Count > 0 && _connection.IsReady)
                     next = Earlier(next, session.CreateRetryAt);
                 continue;
             }
             TimeSpan dueIn = Earlier(session.Lifetime!.LossDueIn(_clock.Now), _options.WallCheckInterval);
-            if (_link.IsReady)
+            if (_connection.IsReady)
                 dueIn = Earlier(dueIn, _keepAliveSender.DueIn(session, _clock.Now));
             next = Earlier(next, _clock.Monotonic + dueIn);
         }

@@ -24,7 +24,7 @@ internal sealed partial class ClientStateMachine
         if (IsStopping)
             return;
         _stopBy = _clock.Monotonic + _options.MaxShutdown;
-        _move.Cancel();
+        _leaderSwitcher.Cancel();
         StopAll();
         Work();
     }
@@ -33,7 +33,7 @@ internal sealed partial class ClientStateMachine
     {
         foreach (Session session in _sessions.ToArray())
             StopSession(session);
-        foreach (ClientOperation operation in _open.InOrder())
+        foreach (ClientOperation operation in _operations.InOrder())
         {
             _callers.Complete(operation, new CallResult.Stopped());
             // Keep the operations that are still needed even though the session is being closed, such as releasing a
@@ -41,16 +41,16 @@ internal sealed partial class ClientStateMachine
             if (operation is not (EndSessionOperation or AbandonRequestOperation or ReleaseOperation or ReleaseLeaseOperation
                 or AcquireLeaseOperation { Sends: > 0 }))
             {
-                _open.Close(operation);
+                _operations.Close(operation);
             }
         }
-        while (_open.FirstUnsent is { } unsent)
+        while (_operations.FirstUnsent is { } unsent)
         {
             _callers.Complete(unsent, new CallResult.Stopped());
-            _open.Close(unsent);
+            _operations.Close(unsent);
         }
         _groupCountWaiters.Stop();
-        _holdings.Stop();
+        _grants.Stop();
         _streams.Stop();
         _leases.Stop();
     }
@@ -64,7 +64,7 @@ internal sealed partial class ClientStateMachine
         if (isToExpire)
         {
             foreach (HeldGrant other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
-                _holdings.Lose(other, Reason, isOverInLog: false);
+                _grants.Lose(other, Reason, isOverInLog: false);
         }
         // Notify the application's lock holders before closing the session in the cluster. Otherwise, another client
         // could acquire a lock while the application still believes that it holds the lock.
@@ -74,7 +74,7 @@ internal sealed partial class ClientStateMachine
     private void Stop()
     {
         _stopped = true;
-        _link.Stop();
+        _connection.Stop();
         _effects.Add(new ClientEffect.Stopped());
     }
 }

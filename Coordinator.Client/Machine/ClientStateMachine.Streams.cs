@@ -26,21 +26,21 @@ internal sealed partial class ClientStateMachine
 
     private void OnWatchPage(long correlationId, WatchPage page)
     {
-        if (_open.FindSent(correlationId) is not StreamOperation stream)
+        if (_operations.FindSent(correlationId) is not StreamOperation stream)
             return;
         if (page.Error != ErrorCode.Ok)
         {
             OnStreamEnded(stream, page);
             return;
         }
-        _link.OnSuccess();
+        _connection.OnSuccess();
         stream.Failures = 0;
         stream.HasBegun = true;
         _cluster.Observe(page.Position);
         foreach (StreamItem item in stream.Take(page))
         {
             if (stream is SessionGrantsWatchOperation { Session: { } session } && item is StreamItem.Session reported)
-                _holdings.OnNotices(session, page.Position, reported.Notices);
+                _grants.OnNotices(session, page.Position, reported.Notices);
             else
                 _streams.Deliver(stream, item);
         }
@@ -49,7 +49,7 @@ internal sealed partial class ClientStateMachine
 
     private void OnStreamEnded(StreamOperation stream, WatchPage page)
     {
-        _open.OffWire(stream);
+        _operations.OffWire(stream);
         // Retry if a resumed watch exceeds the quota. The same watch might still be counted on its old connection,
         // until the server detects within 15 s that the connection is lost.
         bool isCountedTwice = page.Error == ErrorCode.QuotaExceeded && stream.HasBegun && stream.Failures < MaxResumes;
@@ -58,15 +58,15 @@ internal sealed partial class ClientStateMachine
             OnTransientRejection(stream, page.Error, page.Message, "");
             return;
         }
-        _link.OnSuccess();
+        _connection.OnSuccess();
         // Subscribe to the session's notifications again later, unless the session has ended. The keep-alives detect
         // and handle an ended session.
         if (stream is SessionGrantsWatchOperation { Session: { } session } && page.Error != ErrorCode.SessionNotFound)
         {
-            _holdings.ObserveLater(session, page.Error, page.Message);
+            _grants.ObserveLater(session, page.Error, page.Message);
             return;
         }
         _callers.Complete(stream, new CallResult.StreamEnded(page.Error, page.Message, page.CompactedRevision, page.Quota));
-        _open.Close(stream);
+        _operations.Close(stream);
     }
 }

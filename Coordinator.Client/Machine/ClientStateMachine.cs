@@ -20,17 +20,17 @@ internal sealed partial class ClientStateMachine
     private readonly PendingClientEffects _effects = new();
     private readonly ClientStateMachineClock _clock;
     private readonly SessionList _sessions;
-    private readonly ServerConnectionStateMachine _link;
-    private readonly LeaderConnectionSwitcher _move;
+    private readonly ServerConnectionStateMachine _connection;
+    private readonly LeaderConnectionSwitcher _leaderSwitcher;
     private readonly QuorumLossDetector _quorum;
     private readonly ReportedClusterInfo _cluster;
     private readonly WaitingCallers _callers;
-    private readonly PendingOperations _open;
+    private readonly PendingOperations _operations;
     private readonly GroupCountWaiters _groupCountWaiters;
     private readonly KeepAliveSender _keepAliveSender;
     private readonly TakeoverTracker _takeovers;
     private readonly StreamItemDispatcher _streams;
-    private readonly GrantManager _holdings;
+    private readonly GrantManager _grants;
     private readonly LeaseManager _leases;
 
     public ClientStateMachine(ClientStateMachineOptions options, DualClockTimestamp now)
@@ -39,18 +39,18 @@ internal sealed partial class ClientStateMachine
         _backoff = new ReconnectBackoff(options.Seed, options.MaxBackoff);
         _clock = new ClientStateMachineClock(options, now);
         _sessions = new SessionList(options);
-        _link = new ServerConnectionStateMachine(options, _clock, _effects, _backoff, _sessions);
-        _move = new LeaderConnectionSwitcher(options, _clock, _effects, _backoff, _link);
-        _quorum = new QuorumLossDetector(options, _clock, _backoff, _link, _sessions);
+        _connection = new ServerConnectionStateMachine(options, _clock, _effects, _backoff, _sessions);
+        _leaderSwitcher = new LeaderConnectionSwitcher(options, _clock, _effects, _backoff, _connection);
+        _quorum = new QuorumLossDetector(options, _clock, _backoff, _connection, _sessions);
         _cluster = new ReportedClusterInfo(options.Groups);
         _callers = new WaitingCallers(options, _effects);
-        _open = new PendingOperations(options, _clock, _effects, _backoff, _link, _quorum, _cluster);
-        _groupCountWaiters = new GroupCountWaiters(_cluster, _callers, _open);
-        _keepAliveSender = new KeepAliveSender(options, _clock, _effects, _link, _quorum, _sessions, _open);
+        _operations = new PendingOperations(options, _clock, _effects, _backoff, _connection, _quorum, _cluster);
+        _groupCountWaiters = new GroupCountWaiters(_cluster, _callers, _operations);
+        _keepAliveSender = new KeepAliveSender(options, _clock, _effects, _connection, _quorum, _sessions, _operations);
         _takeovers = new TakeoverTracker(options, _clock, _effects, _sessions);
-        _streams = new StreamItemDispatcher(options, _effects, _callers, _open);
-        _holdings = new GrantManager(options, _clock, _effects, _link, _sessions, _callers, _open, _streams);
-        _leases = new LeaseManager(options, _clock, _effects, _callers, _open);
+        _streams = new StreamItemDispatcher(options, _effects, _callers, _operations);
+        _grants = new GrantManager(options, _clock, _effects, _connection, _sessions, _callers, _operations, _streams);
+        _leases = new LeaseManager(options, _clock, _effects, _callers, _operations);
     }
 
     /// <inheritdoc cref="PendingClientEffects.Take"/>
@@ -70,17 +70,17 @@ internal sealed partial class ClientStateMachine
     {
         Advance(now);
         if (change.IsOpen)
-            _open.AddBarrier(change.Revocation);
+            _operations.AddBarrier(change.Revocation);
         else
-            _open.RemoveBarrier(change.Revocation);
+            _operations.RemoveBarrier(change.Revocation);
         Work();
     }
 
     /// <summary>Returns the latest monotonic time at which <see cref="Tick"/> must be called.</summary>
     public TimeSpan NextTick()
     {
-        TimeSpan next = Earlier(_open.NextDue, Earlier(NextLinkDue(), NextSessionDue()));
-        next = Earlier(next, Earlier(_holdings.NextDue, _leases.NextDue));
+        TimeSpan next = Earlier(_operations.NextDue, Earlier(NextLinkDue(), NextSessionDue()));
+        next = Earlier(next, Earlier(_grants.NextDue, _leases.NextDue));
         next = Earlier(next, _stopped ? TimeSpan.MaxValue : _takeovers.NextDue);
         return _clock.RequestTick(Earlier(next, _stopped ? TimeSpan.MaxValue : _stopBy));
     }
@@ -92,13 +92,13 @@ internal sealed partial class ClientStateMachine
         LoseOverdueSessions();
         if (_clock.BeginWallCheck())
         {
-            _holdings.ResetTimers();
+            _grants.ResetTimers();
             _leases.ResetTimers();
         }
-        _holdings.LoseOverdue();
+        _grants.LoseOverdue();
         _leases.LoseOverdue();
         CheckLink();
-        while (_open.TakeDue() is { } due)
+        while (_operations.TakeDue() is { } due)
             OnDue(due);
     }
 
@@ -109,20 +109,20 @@ internal sealed partial class ClientStateMachine
     {
         if (_stopped)
             return;
-        if (IsStopping && (_open.Count == 0 || _clock.Monotonic >= _stopBy))
+        if (IsStopping && (_operations.Count == 0 || _clock.Monotonic >= _stopBy))
         {
             Stop();
             return;
         }
         RejectWithoutSession();
-        if (_link.IsIdle && IsLinkNeeded)
-            _link.Connect();
+        if (_connection.IsIdle && IsLinkNeeded)
+            _connection.Connect();
         ContinueMove();
         _takeovers.RequestDue();
-        if (!_link.IsReady)
+        if (!_connection.IsReady)
             return;
         _keepAliveSender.SendDue();
-        _open.SendUnblocked();
+        _operations.SendUnblocked();
         _leases.SendDueRenewals();
         CheckQuorum();
         OpenSessionIfNeeded();

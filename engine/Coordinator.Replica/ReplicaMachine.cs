@@ -24,21 +24,21 @@ public sealed class ReplicaMachine
     private readonly ReplicaAvailabilityController _service;
     private readonly PeerContactTracker _peers;
     private readonly LogTimeTracker _time;
-    private readonly GracePeriodEndEstimator _holdBack;
-    private readonly GracePeriodEndEstimator _leaseHoldBack;
-    private readonly StorageOwnershipVerifier _epochs;
-    private readonly StorageRollbackDetector _history;
+    private readonly GracePeriodEndEstimator _gracePeriodEnd;
+    private readonly GracePeriodEndEstimator _leaseGracePeriodEnd;
+    private readonly StorageOwnershipVerifier _ownership;
+    private readonly StorageRollbackDetector _rollbackDetector;
     private readonly StorageStallDetector _stall;
     private readonly Quiescence _quiescence;
     private readonly ElectionTimingController _elections;
     private readonly LeadershipTransferHandler _transfer;
     private readonly LeaderWarningMonitor _warnings;
-    private readonly ReplicaDivergenceDetector _comparison;
+    private readonly ReplicaDivergenceDetector _divergence;
     private readonly ReplicaSnapshotManager _snapshots;
     private readonly CommandResponder _commands;
-    private readonly LockCommandBatcher _ordered;
+    private readonly LockCommandBatcher _lockBatcher;
     private readonly CommandProposer _proposer;
-    private readonly FeatureLevelUpgrader _raises;
+    private readonly FeatureLevelUpgrader _levelUpgrader;
     private readonly ReadResponder _reads;
     private readonly WatchResponder _watches;
     private readonly EntryApplier _applier;
@@ -74,33 +74,33 @@ public sealed class ReplicaMachine
         var rounds = new ReadIndexBatcher(options.TickUs * options.HeartbeatTicks * 2);
         _peers = new PeerContactTracker(_replica, checks);
         _time = new LogTimeTracker(_replica, _peers);
-        _holdBack = new GracePeriodEndEstimator(_replica, _time);
-        _leaseHoldBack = new GracePeriodEndEstimator(_replica, _time);
+        _gracePeriodEnd = new GracePeriodEndEstimator(_replica, _time);
+        _leaseGracePeriodEnd = new GracePeriodEndEstimator(_replica, _time);
         var envelopes = new EnvelopeFactory(_replica, _peers, checks, _time);
-        _epochs = new StorageOwnershipVerifier(_replica, rounds);
-        _history = new StorageRollbackDetector(_replica, _peers, envelopes, _epochs);
-        _stall = new StorageStallDetector(_replica, _epochs);
+        _ownership = new StorageOwnershipVerifier(_replica, rounds);
+        _rollbackDetector = new StorageRollbackDetector(_replica, _peers, envelopes, _ownership);
+        _stall = new StorageStallDetector(_replica, _ownership);
         _quiescence = new Quiescence(_replica, _peers, envelopes, Woken);
         _elections = new ElectionTimingController(_replica);
         _transfer = new LeadershipTransferHandler(_replica, _stall);
         _warnings = new LeaderWarningMonitor(_replica, _peers);
-        _comparison = new ReplicaDivergenceDetector(_replica, _peers, checks, _time);
+        _divergence = new ReplicaDivergenceDetector(_replica, _peers, checks, _time);
         _snapshots = new ReplicaSnapshotManager(_replica, _peers);
         _commands = new CommandResponder(_replica, _time);
-        _raises = new FeatureLevelUpgrader(_replica, _peers, _commands);
+        _levelUpgrader = new FeatureLevelUpgrader(_replica, _peers, _commands);
         var peerChanges = new MembershipChangeHandler(_replica, _peers, _quiescence, _commands);
-        _ordered = new LockCommandBatcher(_replica, _commands, rounds);
+        _lockBatcher = new LockCommandBatcher(_replica, _commands, rounds);
         _proposer = new CommandProposer(
-            _replica, _time, _commands, new CommandPreconditionChecker(_replica, _commands), _transfer, peerChanges, _raises, _ordered);
+            _replica, _time, _commands, new CommandPreconditionChecker(_replica, _commands), _transfer, peerChanges, _levelUpgrader, _lockBatcher);
         _watches = new WatchResponder(_replica, rounds, _quiescence, _time);
-        _reads = new ReadResponder(_replica, rounds, _epochs, _time, _snapshots, _watches);
-        _service = new ReplicaAvailabilityController(_replica, _quiescence, _time, _history, _commands, _proposer, _reads, _watches);
-        _applier = new EntryApplier(_replica, _service, _history, _comparison, _quiescence, _commands, _watches, _snapshots);
-        _incoming = new IncomingPeerMessageHandler(_replica, _service, _peers, _history, _epochs, _quiescence, _time, _commands, DrainRaft);
-        _outgoing = new OutgoingPeerMessageSender(_replica, envelopes, _epochs, _stall, _quiescence, _snapshots);
+        _reads = new ReadResponder(_replica, rounds, _ownership, _time, _snapshots, _watches);
+        _service = new ReplicaAvailabilityController(_replica, _quiescence, _time, _rollbackDetector, _commands, _proposer, _reads, _watches);
+        _applier = new EntryApplier(_replica, _service, _rollbackDetector, _divergence, _quiescence, _commands, _watches, _snapshots);
+        _incoming = new IncomingPeerMessageHandler(_replica, _service, _peers, _rollbackDetector, _ownership, _quiescence, _time, _commands, DrainRaft);
+        _outgoing = new OutgoingPeerMessageSender(_replica, envelopes, _ownership, _stall, _quiescence, _snapshots);
 
         _applier.StateLoaded();
-        _history.ObservedPositions.Load(loaded.Sightings);
+        _rollbackDetector.ObservedPositions.Load(loaded.Sightings);
         Activate(loaded);
         if (level > options.SupportedLevel)
             Halt(ServiceState.Stopped, FeatureLevels.Unsupported(level, options.SupportedLevel));
@@ -138,7 +138,7 @@ public sealed class ReplicaMachine
     /// (safety rule 11). The value is always false without <see cref="ReplicaOptions.SinglePeerEpochCheckUs"/>.
     /// </summary>
     public bool CanTickSlowly => IsSinglePeer && Service == ServiceState.Running && Raft.IsLeaderAtRest
-        && _replica.Writes.InFlight is null && _replica.Activation.Snapshots.IsIdle && _proposer.IsEmpty && _reads.IsEmpty && _epochs.IsIdle
+        && _replica.Writes.InFlight is null && _replica.Activation.Snapshots.IsIdle && _proposer.IsEmpty && _reads.IsEmpty && _ownership.IsIdle
         && State.NextDueUs > _time.StampUs + _replica.Options.ElectionTimeoutUs;
 
     /// <summary>Whether Raft has a snapshot that the state has not loaded yet. Used by invariant checks.</summary>
@@ -186,17 +186,17 @@ public sealed class ReplicaMachine
     public ReplicaEffects EndTurn()
     {
         if (!IsQuiesced)
-            _time.Advance(_epochs.ConfirmedUs);
+            _time.Advance(_ownership.ConfirmedUs);
         DrainRaft();
-        if (Service == ServiceState.Comparing && _history.Compare() is { } waitsFor)
+        if (Service == ServiceState.Comparing && _rollbackDetector.Compare() is { } waitsFor)
             _service.Detail = waitsFor;
-        if (Service == ServiceState.Comparing && _history.ComparisonFailure is { } failure)
+        if (Service == ServiceState.Comparing && _rollbackDetector.ComparisonFailure is { } failure)
             WentBack(failure);
-        _history.Record();
+        _rollbackDetector.Record();
         if (Service == ServiceState.Running && !IsQuiesced)
         {
             _proposer.Propose();
-            _comparison.ProposeIfDue();
+            _divergence.ProposeIfDue();
             _reads.BeginRound();
             Tick();
             DrainRaft();
@@ -204,7 +204,7 @@ public sealed class ReplicaMachine
         // Applying entries may have taken the replica out of service.
         if (Service == ServiceState.Running)
         {
-            _ordered.ConfirmReads();
+            _lockBatcher.ConfirmReads();
             _reads.Serve();
             BeginStorageWork();
         }
@@ -218,7 +218,7 @@ public sealed class ReplicaMachine
         _commands.FailOverdue();
         _reads.RejectOverdue();
         _watches.EndTurn();
-        _quiescence.EndTurn(IsIdle() && _epochs.IsIdle);
+        _quiescence.EndTurn(IsIdle() && _ownership.IsIdle);
         _quiescence.CallOthers();
         return _replica.Effects;
     }
@@ -227,20 +227,20 @@ public sealed class ReplicaMachine
         Key.Peer, Service, Raft.State, Service == ServiceState.Running ? Raft.Leader : PeerId.None, Raft.Term,
         _replica.Stored.Epoch, Raft.LastIndex, Raft.CommitIndex, State.AppliedIndex, _replica.Writes.SnapshotInForce.Index,
         State.Revision, State.SessionCount, IsServing, _replica.Writes.StoredCommitIndex, State.Membership,
-        _applier.MembershipIndex, State.FeatureLevel, _comparison.IsDisputed, Detail)
+        _applier.MembershipIndex, State.FeatureLevel, _divergence.IsDisputed, Detail)
     {
         Holdings = State.HoldingCount,
         Waiters = State.WaitingCount,
         Jobs = State.Jobs.ByName.Count,
         Keys = State.KeyCount,
         ConfigurationBytes = State.ConfigurationBytes,
-        HeldBackUntilMs = _holdBack.ToUnixMs(_replica.State.HeldBackUntilUs),
-        LeasesHeldBackUntilMs = _leaseHoldBack.ToUnixMs(_replica.State.Holdings.LeasesHeldBackUntilUs),
+        HeldBackUntilMs = _gracePeriodEnd.ToUnixMs(_replica.State.HeldBackUntilUs),
+        LeasesHeldBackUntilMs = _leaseGracePeriodEnd.ToUnixMs(_replica.State.Holdings.LeasesHeldBackUntilUs),
         Watches = _watches.OpenCount,
-        IsOutdated = _history.IsOutdated,
+        IsOutdated = _rollbackDetector.IsOutdated,
         IsQuiesced = IsQuiesced,
         IsCatchingUp = !IsLeader && _peers.LeadersCommitIndex - State.AppliedIndex > _replica.Options.PromotionLagMax,
-        PossibleLevel = !IsLeader ? 0 : State.FeatureLevel >= _replica.Options.SupportedLevel ? State.FeatureLevel : _raises.LevelOfAll(),
+        PossibleLevel = !IsLeader ? 0 : State.FeatureLevel >= _replica.Options.SupportedLevel ? State.FeatureLevel : _levelUpgrader.LevelOfAll(),
     };
 
     /// <summary>
@@ -263,7 +263,7 @@ public sealed class ReplicaMachine
     {
         ArgumentNullException.ThrowIfNull(envelope);
         if (envelope.Message.Type == MessageType.ReadIndex)
-            _ordered.EndDelay();
+            _lockBatcher.EndDelay();
         _incoming.Receive(envelope);
     }
 
@@ -412,7 +412,7 @@ public sealed class ReplicaMachine
             _service.Suspend($"A database write was not confirmed ({outcome}).");
             return;
         }
-        _epochs.WriteConfirmed();
+        _ownership.WriteConfirmed();
         if (_replica.Writes.IsSwitching)
             _snapshots.RetainEntriesForFollowers();
         if (_outgoing.WriteCommitted() is { } switched)
@@ -434,9 +434,9 @@ public sealed class ReplicaMachine
         long own = _replica.Stored.Epoch;
         if (Service is not (ServiceState.Running or ServiceState.Comparing) || asked != own)
             return;
-        if (stored == own && _epochs.ExpectedEpoch == own)
+        if (stored == own && _ownership.ExpectedEpoch == own)
         {
-            _epochs.ReadConfirmed();
+            _ownership.ReadConfirmed();
         }
         else if (stored > own)
         {
@@ -449,7 +449,7 @@ public sealed class ReplicaMachine
         }
         else
         {
-            WentBack($"The database was rolled back: it stores activation {stored}, but activation {_epochs.ExpectedEpoch} is known to exist.");
+            WentBack($"The database was rolled back: it stores activation {stored}, but activation {_ownership.ExpectedEpoch} is known to exist.");
         }
     }
 
@@ -461,7 +461,7 @@ public sealed class ReplicaMachine
     {
         if (asked != _replica.Stored.Epoch)
             return;
-        _epochs.ReadFailed();
+        _ownership.ReadFailed();
         OnStorageUnavailable(keepsLog: true);
     }
 
@@ -500,7 +500,7 @@ public sealed class ReplicaMachine
             return;
         if (loaded.Snapshot.Pointer.Index > State.AppliedIndex)
             _applier.Replace(CoordinationState.ReadShared(loaded.Snapshot.Data, _replica.Options.RecordPool));
-        _history.ObservedPositions.StoreAgain(_replica.NowUs);
+        _rollbackDetector.ObservedPositions.StoreAgain(_replica.NowUs);
         Activate(loaded);
         _service.Run();
         _applier.MembershipChanged();
@@ -512,13 +512,13 @@ public sealed class ReplicaMachine
     /// </summary>
     public void WitnessRecorded(StorageMark mark)
     {
-        _history.Recorded(mark);
+        _rollbackDetector.Recorded(mark);
         if (Service != ServiceState.Comparing || mark.Epoch != _replica.Stored.Epoch)
             return;
         _service.Run();
         if (_elections.IsDeferred)
             Campaign();
-        foreach (Envelope envelope in _history.TakeHeld())
+        foreach (Envelope envelope in _rollbackDetector.TakeHeld())
             Receive(envelope);
     }
 
@@ -526,7 +526,7 @@ public sealed class ReplicaMachine
     public void WitnessRead(StorageWitness marker)
     {
         ArgumentNullException.ThrowIfNull(marker);
-        if (!_history.IsOutdated && _history.Reconsider(marker) is { } verdict)
+        if (!_rollbackDetector.IsOutdated && _rollbackDetector.Reconsider(marker) is { } verdict)
             WentBack(verdict);
     }
 
@@ -554,12 +554,12 @@ public sealed class ReplicaMachine
     private void OnStorageUnavailable(bool keepsLog)
     {
         if (IsSinglePeer)
-            _time.DiscardUnconfirmedTime(_epochs.ConfirmedUs, keepsLog);
+            _time.DiscardUnconfirmedTime(_ownership.ConfirmedUs, keepsLog);
     }
 
     private void CompareStorage(StorageEvidence evidence)
     {
-        _history.Begin(evidence);
+        _rollbackDetector.Begin(evidence);
         if (Service != ServiceState.Running)
             return;
         Halt(ServiceState.Comparing, "The peer has not yet verified that its storage is current.");
@@ -570,8 +570,9 @@ public sealed class ReplicaMachine
     private void Activate(LoadedPeer loaded)
     {
         _replica.Activation = new Activation(
-            _replica.Options, loaded, State, _applier.Terms, _history.ObservedPositions, ++_activationCount, () => _snapshots.ToSend(_applier.MembershipIndex));
-        _epochs.Reset();
+            _replica.Options, loaded, State, _applier.Terms, _rollbackDetector.ObservedPositions, ++_activationCount,
+            () => _snapshots.ToSend(_applier.MembershipIndex));
+        _ownership.Reset();
         _peers.ForgetTimes();
     }
 
@@ -582,9 +583,9 @@ public sealed class ReplicaMachine
     // Both a quorum and the database must have responded recently. A stalled database cannot confirm this activation's
     // epoch, so neither reads nor writes could complete.
     private bool HasRecentResponses => _replica.NowUs - Math.Max(_peers.QuorumContactUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
-        && _replica.NowUs - _epochs.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs + _epochs.ExtraIntervalUs;
+        && _replica.NowUs - _ownership.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs + _ownership.ExtraIntervalUs;
 
-    private bool IsSinglePeer => _epochs.ExtraIntervalUs > 0;
+    private bool IsSinglePeer => _ownership.ExtraIntervalUs > 0;
 
     private void Tick()
     {
@@ -600,17 +601,17 @@ public sealed class ReplicaMachine
         // Check for stalled storage before the Raft tick. Choosing a new leader requires knowing which peers responded
         // recently, and the tick may reset that information.
         _transfer.WatchStorage(elapsed);
-        _quiescence.Tick(IsIdle() && !_comparison.IsPending);
+        _quiescence.Tick(IsIdle() && !_divergence.IsPending);
         _elections.Tick();
         _snapshots.ReportLost();
-        _epochs.Tick();
+        _ownership.Tick();
     }
 
     private void Woken()
     {
         _tickedUs = _replica.NowUs;
         Raft.Wake();
-        _epochs.Resume();
+        _ownership.Resume();
         if (!Raft.IsLeader)
             return;
         _time.Resume();
@@ -621,7 +622,7 @@ public sealed class ReplicaMachine
     /// Returns whether the replica has no current or scheduled work. Epoch checks do not count as work.
     /// </summary>
     private bool IsIdle() => Service == ServiceState.Running && State.NextDueUs == long.MaxValue
-        && IsLogSettled() && HasNoPendingRequests() && _history.IsIdle;
+        && IsLogSettled() && HasNoPendingRequests() && _rollbackDetector.IsIdle;
 
     private bool IsLogSettled() => Raft.CommitIndex == Raft.LastIndex && Raft.AppliedIndex == Raft.LastIndex
         && State.AppliedIndex == Raft.LastIndex && !Raft.HasReady
@@ -634,11 +635,11 @@ public sealed class ReplicaMachine
         _snapshots.BeginStoring();
         if (_replica.Writes.TryBegin(_replica.NowUs) is { } write)
         {
-            _epochs.WriteBegins();
+            _ownership.WriteBegins();
             _stall.WriteBegins();
             _replica.Effects.Persist = write;
         }
-        _epochs.BeginRead();
+        _ownership.BeginRead();
     }
 
     /// <summary>Processes Raft's output until there is none left.</summary>
@@ -653,7 +654,7 @@ public sealed class ReplicaMachine
                 RoleChanged(soft);
             foreach (ReadState read in ready.ReadStates)
             {
-                if (_ordered.AffectsReads)
+                if (_lockBatcher.AffectsReads)
                     ConfirmAfterReleases(read);
                 else
                     _reads.QuorumConfirmed(read);
@@ -668,7 +669,7 @@ public sealed class ReplicaMachine
     {
         if (message.To == PeerId.LocalApplyThread)
             _applier.Apply(message);
-        else if (message.Type == MessageType.ReadIndexResp && _ordered.AffectsReads)
+        else if (message.Type == MessageType.ReadIndexResp && _lockBatcher.AffectsReads)
             ConfirmAfterReleases(message);
         else if (message.To != PeerId.LocalAppendThread)
             _outgoing.Send(message);
@@ -678,10 +679,10 @@ public sealed class ReplicaMachine
 
     // A linearizable read must see every release that this leader has acknowledged (safety rule 32).
     private void ConfirmAfterReleases(ReadState read) =>
-        _ordered.ConfirmAfterCommit(index => _reads.QuorumConfirmed(read with { Index = Math.Max(read.Index, index) }));
+        _lockBatcher.ConfirmAfterCommit(index => _reads.QuorumConfirmed(read with { Index = Math.Max(read.Index, index) }));
 
     private void ConfirmAfterReleases(Message response) =>
-        _ordered.ConfirmAfterCommit(index => _outgoing.Send(response with { Index = Math.Max(response.Index, index) }));
+        _lockBatcher.ConfirmAfterCommit(index => _outgoing.Send(response with { Index = Math.Max(response.Index, index) }));
 
     private void RoleChanged(SoftState soft)
     {
@@ -704,7 +705,7 @@ public sealed class ReplicaMachine
         _time.Start();
         _reads.Restart();
         _proposer.Restart();
-        _comparison.Restart();
+        _divergence.Restart();
         _snapshots.ForgetSent();
         _warnings.Reset();
         _commands.FailCommandsMissingFromLog();

@@ -152,7 +152,7 @@ public sealed partial class CoordinationState
     // by deadline and then by ID. Freed resources are granted only after all expired items have ended (safety rule 17).
     private void ExpireDueItems(in EntryApplyContext context)
     {
-        while (_due.PeekDue(context.LogTimeUs) is { } item)
+        while (_deadlines.PeekDue(context.LogTimeUs) is { } item)
         {
             if (item is Session session)
                 EndSession(session, SessionEndReason.Expired, context);

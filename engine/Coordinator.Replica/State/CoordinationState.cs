@@ -17,7 +17,7 @@ public sealed partial class CoordinationState
     /// </summary>
     internal const long ClocksDifferMs = 10_000;
 
-    private readonly DeadlineHeap _due = new();
+    private readonly DeadlineHeap _deadlines = new();
     private readonly StateSizeEstimator _size = new();
     private StateHash _hash;
 
@@ -34,9 +34,9 @@ public sealed partial class CoordinationState
         FeatureLevel = origin.FeatureLevel;
         _hash = new StateHash(origin.Hash);
         Access = new AccessControl(settings.OperatorsAdminister, () => FeatureLevel);
-        Sessions = new SessionTable(settings, _due, Quotas, _size);
-        Jobs = new JobTable(_due, Quotas, _size);
-        Holdings = new LockTable(settings, _due, Quotas, _size, Jobs);
+        Sessions = new SessionTable(settings, _deadlines, Quotas, _size);
+        Jobs = new JobTable(_deadlines, Quotas, _size);
+        Holdings = new LockTable(settings, _deadlines, Quotas, _size, Jobs);
         Holdings.Activity.SinceUnixMs = origin.UnixMs;
         ForcedReleases = new ForcedReleaseLog(settings.ForcedReleasesKept);
         Config = new ConfigStore(settings, Quotas, origin.CompactedRevision, origin.Revision);
@@ -150,7 +150,7 @@ public sealed partial class CoordinationState
     /// The log time of the next deadline, or <see cref="long.MaxValue"/> if there is none. Sessions, waits with a
     /// timeout, maximum hold times, leases, lock delays and grace periods have deadlines.
     /// </summary>
-    public long NextDueUs => _due.NextDueUs;
+    public long NextDueUs => _deadlines.NextDueUs;
 
     /// <summary>
     /// A running hash of all applied log entries and their results. The hash is stored in snapshots. Replicas that
@@ -160,7 +160,7 @@ public sealed partial class CoordinationState
     public ulong Hash => _hash.Value;
 
     /// <summary>The number of items with a deadline, such as sessions, waits, grants and lock delays.</summary>
-    internal int DueCount => _due.Count;
+    internal int DueCount => _deadlines.Count;
 
     internal SessionTable Sessions { get; }
 

@@ -145,8 +145,8 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     private readonly NpgsqlConnection _connection;
     private readonly NpgsqlBatch _command;
     private readonly FastLogAppendStatements _appends;
-    private readonly StoredLogRangeTracker _tails = new();
-    private readonly UnconfirmedCommitDetector _warnings;
+    private readonly StoredLogRangeTracker _logRanges = new();
+    private readonly UnconfirmedCommitDetector _unconfirmedCommits;
 
     private MultiPeerWriteStatement(NpgsqlConnection connection, DatabaseConnectionPool connections, bool hasBatches)
     {
@@ -154,7 +154,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
         _connection = connection;
         _command = connection.CreateWrite(SqlOf(hasBatches));
         _appends = new FastLogAppendStatements(connection, hasBatches);
-        _warnings = new UnconfirmedCommitDetector(connection, connections);
+        _unconfirmedCommits = new UnconfirmedCommitDetector(connection, connections);
         Bind([]);
     }
 
@@ -190,7 +190,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     /// throws, nothing was written.
     /// </summary>
     public bool IsOutdated(IReadOnlyList<PeerWrite> writes, DatabaseConnectionPool connections) =>
-        !_hasBatches && !writes.All(_tails.Knows)
+        !_hasBatches && !writes.All(_logRanges.Knows)
         && CommandTimeoutWatchdog.Run(_connection, () => LogTableSelector.HasBatches(_connection), connections.WriteTimeout, connections.Time);
 
     /// <summary>
@@ -202,9 +202,9 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     /// </exception>
     public WriteOutcome[] Execute(IReadOnlyList<PeerWrite> writes, TimeSpan timeout, TimeProvider time)
     {
-        _warnings.Clear();
+        _unconfirmedCommits.Clear();
         WriteOutcome[] outcomes = CommandTimeoutWatchdog.Run(_connection, () => Send(writes), timeout, time);
-        return _warnings.Last is { } warning ? throw new UnconfirmedException(warning) : outcomes;
+        return _unconfirmedCommits.Last is { } warning ? throw new UnconfirmedException(warning) : outcomes;
     }
 
     public void Dispose()
@@ -226,7 +226,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
         PeerRowGenerations.AdvanceIfDue(_connection, writes);
         WriteOutcome[] outcomes;
         if (writes.Count <= FastLogAppendStatements.MaxPeers
-            && writes.Select(_tails.AfterAppend).OfType<long>().ToArray() is { } lastIndexes && lastIndexes.Length == writes.Count)
+            && writes.Select(_logRanges.AfterAppend).OfType<long>().ToArray() is { } lastIndexes && lastIndexes.Length == writes.Count)
         {
             outcomes = [.. _appends.Execute(writes, lastIndexes).Select(OutcomeOf)];
         }
@@ -236,7 +236,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
             outcomes = ReadOutcomes(writes.Count);
         }
         for (int i = 0; i < outcomes.Length; i++)
-            _tails.Ended(writes[i], outcomes[i]);
+            _logRanges.Ended(writes[i], outcomes[i]);
         return outcomes;
     }
 
@@ -270,7 +270,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
 
     private void Bind(IReadOnlyList<PeerWrite> writes)
     {
-        var batch = new WriteBatch(writes, write => _hasBatches && _tails.Appends(write));
+        var batch = new WriteBatch(writes, write => _hasBatches && _logRanges.Appends(write));
         _command.LastParameters().Clear();
         _command
             .Add(batch.Groups).Add(batch.Peers).Add(batch.Epochs).Add(batch.WriteSeqs).Add(batch.Terms).Add(batch.Votes)
@@ -280,7 +280,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
             .Add(batch.SnapshotBytes).Add(batch.SnapshotChecksums)
             .Add(batch.EntryWrites).Add(batch.EntryIndexes).Add(batch.EntryTerms).Add(batch.EntryTypes)
             .Add(batch.EntryStamps).Add(batch.EntryData).Add(batch.EntryChecksums).Add(batch.Sightings)
-            .Add(batch.Writes.Select(_tails.DroppedBefore).ToArray());
+            .Add(batch.Writes.Select(_logRanges.DroppedBefore).ToArray());
         if (_hasBatches)
         {
             _command
