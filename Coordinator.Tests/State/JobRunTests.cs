@@ -42,6 +42,17 @@ public sealed class JobRunTests
     }
 
     [Fact]
+    public void The_duration_of_a_run_includes_an_outage_but_not_the_delay_of_its_result()
+    {
+        _jobs.Run(_a, Due);
+        _jobs.NowMs = Due + 60_000;
+
+        _jobs.End(_a, RunOutcome.Succeeded, stamp: 12 * StateGroup.Second, took: 45 * StateGroup.Second);
+
+        Assert.Equal(45 * StateGroup.Second, Assert.Single(_jobs.Info()!.Runs).TookUs);
+    }
+
+    [Fact]
     public void A_run_starts_only_if_it_is_due_under_the_current_schedule_of_an_unpaused_job()
     {
         _jobs.NowMs = Due - 1;

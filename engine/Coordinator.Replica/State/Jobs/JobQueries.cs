@@ -193,7 +193,9 @@ internal static class JobQueries
     private static JobRunInfo Describe(CompletedJobRun past, long nowUs)
     {
         JobRunInfo info = Describe(past.Run, nowUs);
-        info.TookUs = past.EndedUs - past.Run.StartedUs;
+        // Log time is more precise than the Unix times, but it omits an outage that the run has outlasted.
+        long loggedUs = past.EndedUs - past.Run.StartedUs, datedUs = (past.EndedMs - past.Run.StartedMs) * 1000;
+        info.TookUs = past.Run.StartedMs > 0 && datedUs - loggedUs > TimeSpan.MicrosecondsPerSecond ? datedUs : loggedUs;
         info.EndedUnixMs = past.EndedMs;
         info.Outcome = past.Outcome;
         info.Message = past.Message;
