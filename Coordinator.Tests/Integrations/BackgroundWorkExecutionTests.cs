@@ -108,6 +108,29 @@ public sealed class BackgroundWorkExecutionTests : JobTest
         Assert.InRange(Encoding.UTF8.GetByteCount(message), 255, 256);
     }
 
+    [Theory]
+    [InlineData(true, ActivityStatusCode.Unset, null)]
+    [InlineData(false, ActivityStatusCode.Error, "Stopped")]
+    public async Task The_span_of_a_stopped_run_is_an_error_unless_a_user_stopped_it(bool isRequested, ActivityStatusCode status, string? error)
+    {
+        using ActivityListener listener = Listen();
+        Activity? span = null;
+        Work.Do = (run, stopping) =>
+        {
+            span = Activity.Current;
+            return Work.UntilReportedAsync(run, stopping);
+        };
+        JobInstance one = await StartWithAsync("one", services => services.AddScheduledJob<WorkingJob>("traced/stop", job =>
+            (job.Schedule, job.TimeLimit) = ("1h", 5 * Minute)));
+        await Cluster.SkipAsync(Hour + Minute);
+
+        if (isRequested)
+            Assert.True(await one.Client.Jobs.StopRunAsync("traced/stop"));
+        await Cluster.SkipAsync(5 * Minute);
+
+        Assert.Equal(("Stopped", status, error), (span!.GetTagItem("coordinator.outcome") as string, span.Status, span.GetTagItem("error.type") as string));
+    }
+
     [Fact]
     public async Task A_run_that_returns_after_its_cancellation_succeeds_with_a_warning()
     {

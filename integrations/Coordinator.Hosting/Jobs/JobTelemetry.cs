@@ -54,8 +54,9 @@ internal static class JobTelemetry
                 tags.Add("error.type", Enum.GetName(result.Outcome));
             Runs.Record(duration.TotalSeconds, tags);
             span?.SetTag("coordinator.outcome", Enum.GetName(result.Outcome));
-            // A handover is a routine part of a deployment.
-            if (result.Outcome is not (RunOutcome.Succeeded or RunOutcome.HandedOver))
+            // A handover is a routine part of a deployment, and a user who stops a run expects that outcome.
+            bool isRequestedStop = result.Outcome == RunOutcome.Stopped && run.ReleaseRequested.IsCancellationRequested;
+            if (result.Outcome is not (RunOutcome.Succeeded or RunOutcome.HandedOver) && !isRequestedStop)
             {
                 span?.SetTag("error.type", Enum.GetName(result.Outcome));
                 span?.SetStatus(ActivityStatusCode.Error, result.Message);
