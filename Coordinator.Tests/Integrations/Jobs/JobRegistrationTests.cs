@@ -38,6 +38,8 @@ public sealed class JobRegistrationTests : JobTest
     [InlineData("Task<T>")]
     [InlineData("ValueTask")]
     [InlineData("ValueTask<T>")]
+    [InlineData("Task<Task<T>>")]
+    [InlineData("ValueTask<Task>")]
     [InlineData("extension method")]
     public async Task A_run_ends_with_the_outcome_of_its_delegate(string kind)
     {
@@ -48,6 +50,8 @@ public sealed class JobRegistrationTests : JobTest
             "Task<T>" => (CancellationToken stopping) => Cluster.Time.FailLaterAsync(stopping),
             "ValueTask" => async ValueTask () => await Cluster.Time.FailLaterAsync(default),
             "ValueTask<T>" => async ValueTask<int> () => await Cluster.Time.FailLaterAsync(default),
+            "Task<Task<T>>" => () => Task.FromResult(Cluster.Time.FailLaterAsync(default)),
+            "ValueTask<Task>" => () => ValueTask.FromResult<Task>(Cluster.Time.FailLaterAsync(default)),
             _ => new Func<CancellationToken, Task<int>>(Cluster.Time.FailLaterAsync),
         };
         await StartWithAsync("one", services => services.AddScheduledJob(Name, Hourly, run));
@@ -56,6 +60,8 @@ public sealed class JobRegistrationTests : JobTest
 
         JobRunDescription failed = Assert.Single((await DescribeAsync()).Runs);
         Assert.Equal((JobRunOutcome.Failed, "FormatException: Bad data."), (failed.Outcome, failed.Message));
+        JobFailureDescription failure = Assert.Single(await Cluster.CreateClient().Jobs.ListFailuresAsync().ToListAsync());
+        Assert.DoesNotContain("Invoke", failure.StackTrace, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -88,12 +94,18 @@ public sealed class JobRegistrationTests : JobTest
             (async void () => await Task.Yield(), "async void"),
             (() => Task.CompletedTask.ConfigureAwait(false), "does not await"),
             (() => AsyncEnumerable.Empty<int>(), "does not await"),
+            (Iterate, "iterator"),
             (single + single, "several methods"),
             ((ref int count) => count++, "by value"),
         ];
 
         Assert.All(cases, one => Assert.Contains(
             one.Problem, Assert.Throws<ArgumentException>("run", () => new ServiceCollection().AddScheduledJob(Name, "1h", one.Run)).Message));
+
+        static IEnumerable<int> Iterate()
+        {
+            yield return 1;
+        }
     }
 
     [Fact]

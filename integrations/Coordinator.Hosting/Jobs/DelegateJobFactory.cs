@@ -17,6 +17,9 @@ internal sealed class DelegateJobFactory
     private readonly Parameter[] _parameters;
     private readonly MethodInfo? _asTask;
 
+    /// <summary>Reads the result of the delegate's task, if that result is a task that belongs to the run.</summary>
+    private readonly PropertyInfo? _innerTask;
+
     /// <exception cref="ArgumentException">The delegate cannot be called, or its end cannot be awaited.</exception>
     public DelegateJobFactory(string job, Delegate run)
     {
@@ -27,6 +30,9 @@ internal sealed class DelegateJobFactory
         ParameterInfo[] declared = run.Method.GetParameters(), passed = _invoke.GetParameters();
         _parameters = [.. passed.Select((one, index) => new Parameter(one.ParameterType, declared.ElementAtOrDefault(^(passed.Length - index)) ?? one))];
         _asTask = IsValueTask(_invoke.ReturnType) ? _invoke.ReturnType.GetMethod(nameof(ValueTask.AsTask)) : null;
+        Type awaited = _asTask?.ReturnType ?? _invoke.ReturnType;
+        if (awaited.IsAssignableTo(typeof(Task)) && awaited.GenericTypeArguments is [var result] && result.IsAssignableTo(typeof(Task)))
+            _innerTask = awaited.GetProperty(nameof(Task<>.Result));
     }
 
     public ScheduledJob Create(IServiceProvider scope) => new DelegateJob(this, [.. _parameters.Select(parameter => parameter.Resolve(scope))]);
@@ -55,6 +61,8 @@ internal sealed class DelegateJobFactory
             return "is async void, so the end of a run cannot be awaited. Return Task or ValueTask.";
         if (!isAwaited && (result.GetMethod(nameof(Task.GetAwaiter)) ?? result.GetMethod(nameof(IAsyncEnumerable<>.GetAsyncEnumerator))) is not null)
             return $"returns {result}, which the scheduler does not await. Return Task or ValueTask.";
+        if (_run.Method.IsDefined(typeof(IteratorStateMachineAttribute)))
+            return "is an iterator, whose code runs only if it is enumerated. Pass a delegate that enumerates it.";
         return _invoke.GetParameters().Any(parameter => parameter.ParameterType is { IsByRef: true } or { IsByRefLike: true })
             ? "has a ref, in, out or ref struct parameter. Pass all parameters by value."
             : null;
@@ -86,11 +94,16 @@ internal sealed class DelegateJobFactory
 
     private sealed class DelegateJob(DelegateJobFactory factory, object?[] services) : ScheduledJob
     {
-        protected override Task RunAsync(JobRun run, CancellationToken stopping)
+        protected override async Task RunAsync(JobRun run, CancellationToken stopping)
         {
             object?[] arguments = [.. factory._parameters.Select((parameter, index) => parameter.IsRun ? run : parameter.IsToken ? stopping : services[index])];
             object? result = factory._invoke.Invoke(factory._run, BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null);
-            return (factory._asTask?.Invoke(result, null) ?? result) as Task ?? Task.CompletedTask;
+            if ((factory._asTask?.Invoke(result, null) ?? result) is not Task task)
+                return;
+            await task;
+            // The outer task of Task.Factory.StartNew(async ...) completes when the work reaches its first await.
+            if (factory._innerTask?.GetValue(task) is Task inner)
+                await inner;
         }
     }
 }

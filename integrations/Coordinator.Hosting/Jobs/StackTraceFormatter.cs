@@ -15,6 +15,13 @@ internal static partial class StackTraceFormatter
     private const int MaxFrameBytes = 240;
     private const int OmissionBytes = 40;
 
+    /// <summary>The prefixes of separators, the job runner's frames, and the frames that call a delegate.</summary>
+    private static readonly string[] HiddenLines =
+    [
+        "---", "at Coordinator.Hosting.", "at InvokeStub_", "at System.Reflection.MethodBaseInvoker.", "at System.Reflection.RuntimeMethodInfo.Invoke(",
+        "at System.RuntimeMethodHandle.InvokeMethod(",
+    ];
+
     /// <summary>Returns the exception's type, and the exception chain with its frames, outermost first.</summary>
     /// <param name="redact">Removes secrets. It runs before any truncation, which could split a secret.</param>
     public static (string Type, string StackTrace) Of(Exception fault, Func<string, string> redact)
@@ -41,7 +48,7 @@ internal static partial class StackTraceFormatter
     private static List<string> FramesOf(string stackTrace) =>
     [
         .. stackTrace.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-            .Where(line => !line.StartsWith("---", StringComparison.Ordinal) && !line.StartsWith("at Coordinator.Hosting.", StringComparison.Ordinal))
+            .Where(line => !HiddenLines.Any(prefix => line.StartsWith(prefix, StringComparison.Ordinal)))
             .Select(line => FailureSummaryFormatter.Shorten($"   {SourceDirectory().Replace(line, ") in ")}", MaxFrameBytes)),
     ];
 
