@@ -103,6 +103,24 @@ public sealed class RouteMoveTests
     }
 
     [Fact]
+    public void The_client_leaves_a_stalled_server_quickly_after_many_streams_have_ended_without_a_response()
+    {
+        _server.IsForwardingStalled = true;
+        Route(Primary);
+
+        for (int attempts = 1; attempts <= 5; attempts++)
+        {
+            Assert.Equal(attempts, _host.ConnectsBeside.Count);
+            _host.Machine.Connected(_host.ConnectsBeside[^1].Link, _host.Now);
+            _host.Pass(TimeSpan.Zero);
+            _host.Sent.Clear();
+            _host.Disconnect();
+            _host.Pass(TimeSpan.FromSeconds(0.5));
+            _host.Connect();
+        }
+    }
+
+    [Fact]
     public void The_client_tries_the_route_once_before_it_waits_for_a_restarting_server()
     {
         (_server.IsForwardingStalled, _server.Route) = (true, Primary);

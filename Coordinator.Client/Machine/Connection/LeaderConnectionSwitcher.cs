@@ -190,5 +190,14 @@ internal sealed class LeaderConnectionSwitcher(
     /// <summary>
     /// Delays the next attempt to switch to the leader's server. The delay doubles with each unsuccessful attempt.
     /// </summary>
-    private void Postpone() => _notBefore = clock.Monotonic + _retryBackoff.NextDelay();
+    /// <remarks>
+    /// The delay stays short while the local server is stalled, because only the route can then renew a session. A long
+    /// takeover ends many attempts, and leaves the session less than one TTL afterward.
+    /// </remarks>
+    private void Postpone()
+    {
+        if (options.LocalServer is { IsForwardingStalled: true })
+            _retryBackoff.Reset();
+        _notBefore = clock.Monotonic + _retryBackoff.NextDelay();
+    }
 }
