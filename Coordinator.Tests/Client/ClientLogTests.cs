@@ -27,6 +27,7 @@ public sealed class ClientLogTests
             new ClientDiagnosticEvent.SessionLost(7, "why", IsStopping: true),
             new ClientDiagnosticEvent.SessionNotObserved(7, ErrorCode.TooManyWatches, "why"),
             new ClientDiagnosticEvent.SessionDoubted(7, "why"),
+            new ClientDiagnosticEvent.SessionAwaitsTakeover(7),
             new ClientDiagnosticEvent.HoldingLost("a", 8, "why"),
             new ClientDiagnosticEvent.ReleaseRequested("a", 8, "why"),
             new ClientDiagnosticEvent.ReleaseRefused(ErrorCode.Internal, "why"),
@@ -42,9 +43,10 @@ public sealed class ClientLogTests
             ClientLog.Write(log, 0, happened);
 
         Assert.Equal(
-            [4000, 4001, 4001, 4002, 4003, 4010, 4011, 4012, 4012, 4013, 4014, 4020, 4021, 4022, 4023, 4024, 4025, 4030], log.Lines.Select(line => line.Id));
+            [4000, 4001, 4001, 4002, 4003, 4010, 4011, 4012, 4012, 4013, 4014, 4015, 4020, 4021, 4022, 4023, 4024, 4025, 4030],
+            log.Lines.Select(line => line.Id));
         Assert.Equal(
-            [4000, 4010, 4012, 4021],
+            [4000, 4010, 4012, 4015, 4021],
             log.Lines.Where(line => line.Level == LogLevel.Information).Select(line => line.Id));
         Assert.All(log.Lines, line => Assert.DoesNotContain('{', line.Text));
     }
