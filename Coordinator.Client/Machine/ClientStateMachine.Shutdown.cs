@@ -14,6 +14,9 @@ internal sealed partial class ClientStateMachine
     /// </summary>
     public bool IsStopping => _stopBy != TimeSpan.MaxValue;
 
+    /// <summary>Whether the cluster has not yet confirmed the requests that close the client's sessions.</summary>
+    public bool IsShutdownUnconfirmed => IsStopping && _operations.Count > 0;
+
     /// <summary>
     /// Closes all sessions and then stops the state machine. The machine also stops if the cluster does not confirm in
     /// time.
@@ -66,6 +69,7 @@ internal sealed partial class ClientStateMachine
             foreach (HeldGrant other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
                 _grants.Lose(other, Reason, isOverInLog: false);
         }
+        session.IsClosedByShutdown = !isToExpire;
         // Notify the application's lock holders before closing the session in the cluster. Otherwise, another client
         // could acquire a lock while the application still believes that it holds the lock.
         LoseAndEnd(session, Reason, isToExpire);

@@ -82,8 +82,31 @@ public sealed class JobAvailabilityTests(PostgresServer server) : InApplicationT
         _runs.Finish.SetResult();
     }
 
+    [LivenessFact]
+    public async Task A_shutdown_during_an_outage_frees_the_run_before_its_ttl()
+    {
+        const string Connections = nameof(InstanceConnections.ThroughDatabase);
+        using UserProcess stopped = UserProcess.Start(Program, $"{ConnectionString}\n{Folder}\n{Connections}");
+        await stopped.ReadAsync("running");
+
+        await Server.StopAsync();
+        try
+        {
+            stopped.Write("stop");
+            await stopped.ReadAsync("stopped");
+        }
+        finally
+        {
+            await Server.StartAsync();
+        }
+        await StartAsync(CreateBuilder(ConnectionString, Folder, Connections, _runs, "first", TimeSpan.FromHours(1)));
+
+        Assert.Equal(2, (await _runs.NextAsync()).Attempt);
+        _runs.Finish.SetResult();
+    }
+
     /// <summary>Runs an instance that starts a run with a TTL that is longer than any test.</summary>
-    internal static async Task RunUntilKilledAsync(string connectionString, string folder, string connections)
+    internal static async Task RunUntilStoppedAsync(string connectionString, string folder, string connections)
     {
         Runs runs = new();
         using IHost instance = CreateBuilder(connectionString, folder, connections, runs, "first", TimeSpan.FromHours(1)).Build();
@@ -92,6 +115,8 @@ public sealed class JobAvailabilityTests(PostgresServer server) : InApplicationT
         await runs.NextAsync();
         await Console.Out.WriteLineAsync("running");
         await Console.In.ReadLineAsync();
+        await instance.StopAsync();
+        await Console.Out.WriteLineAsync("stopped");
     }
 
     private static HostApplicationBuilder CreateBuilder(string connectionString, string folder, string connections, Runs runs, string job, TimeSpan? ttl = null)

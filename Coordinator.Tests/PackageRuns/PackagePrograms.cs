@@ -37,7 +37,7 @@ internal static class PackagePrograms
                 AbandoningHolder.RunAsync(silo, name).GetAwaiter().GetResult();
                 return true;
             case (JobAvailabilityTests.Program, [var connectionString, var folder, var connections]):
-                JobAvailabilityTests.RunUntilKilledAsync(connectionString, folder, connections).GetAwaiter().GetResult();
+                JobAvailabilityTests.RunUntilStoppedAsync(connectionString, folder, connections).GetAwaiter().GetResult();
                 return true;
             case ("return", [var connectionString, var folder]):
                 AbandoningHolder.ReturnFromMainAsync(connectionString, folder).GetAwaiter().GetResult();

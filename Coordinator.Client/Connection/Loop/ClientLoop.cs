@@ -372,8 +372,8 @@ internal sealed class ClientLoop
                     break;
                 case ClientEffect.SessionLost lost:
                     CloseMonitor(lost.Session);
-                    _livenessFiles.GetValueOrDefault(lost.Session)?.Dispose();
-                    _livenessFiles.Remove(lost.Session);
+                    if (!lost.Session.IsClosedByShutdown && _livenessFiles.Remove(lost.Session, out LivenessFile? file))
+                        file.Dispose();
                     break;
                 case ClientEffect.HoldingLost lost:
                     if (lost.Holding.Monitor is LostTokenMonitor held)
@@ -613,7 +613,8 @@ internal sealed class ClientLoop
         Dials.End();
         lock (_turn)
         {
-            foreach (LivenessFile file in _livenessFiles.Values)
+            // A session that could not be closed keeps its file locked, so that the process's exit still ends it.
+            foreach (LivenessFile file in _livenessFiles.Values.Where(_ => !_machine.IsShutdownUnconfirmed))
                 file.Dispose();
         }
         // Allow a short time for the close handshake, but do not wait for a server that has stopped reading.

@@ -72,6 +72,9 @@ internal sealed class Session(byte[] nonce, long correlationId)
     /// </summary>
     public bool IsToBeEnded { get; set; }
 
+    /// <summary>Whether the client's shutdown closes the session, instead of leaving it to expire.</summary>
+    public bool IsClosedByShutdown { get; set; }
+
     /// <summary>The number of the session's operations that have no response yet.</summary>
     public int OpenOperations { get; set; }
 
