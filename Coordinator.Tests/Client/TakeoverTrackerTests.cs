@@ -35,6 +35,33 @@ public sealed class TakeoverTrackerTests
     }
 
     [Fact]
+    public void A_session_outlasts_a_takeover_that_starts_before_its_first_keep_alive()
+    {
+        ClientStateMachineHost host = new(0, 0, localServer: new StubLocalServer { TakeoverProver = new UnusedProver() });
+        (_, _, ClientFrame acquire) = host.StartAcquire(Second);
+        host.Receive(new ServerFrame
+        {
+            CorrelationId = acquire.CorrelationId,
+            Command = new CommandAnswer
+            {
+                Result = new CommandResult { Outcome = Outcome.Granted, Token = 42 },
+                Position = new Position { Term = Leading.Term },
+            },
+        });
+        host.Pass(Step);
+        host.CompleteProof(Leading);
+
+        for (int i = 0; i < 3_000; i++)
+        {
+            host.Pass(Step);
+            if (host.IsProofRequested)
+                host.CompleteProof(Loading);
+        }
+
+        Assert.Empty(host.Lost);
+    }
+
+    [Fact]
     public void Confirmed_keep_alives_need_no_proofs()
     {
         for (int i = 0; i < 3_000; i++)

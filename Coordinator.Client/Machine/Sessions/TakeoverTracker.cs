@@ -91,7 +91,8 @@ internal sealed class TakeoverTracker(ClientStateMachineOptions options, ClientS
         }
         // After a restore, which restarts the server, the same epoch and term can belong to other activations.
         bool isNewStorage = proof.StorageId != _baseline?.StorageId || proof.ServerStart != _baseline.ServerStart;
-        if (isNewStorage)
+        // If the very first proof shows the term that the cluster has reported, it describes the sessions' storage.
+        if (isNewStorage && (_baseline is not null || proof.Term != _reportedTerm))
             _storageKnownAt = clock.Monotonic;
         if (isNewStorage || !IsTakeover(proof, _baseline!))
         {
