@@ -38,6 +38,8 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
 
     public IReadOnlyList<SiloEncryptionKeyId> GetSecretKeys() => _names.SecretKeys();
 
+    public GroupStatus AddSilos(GroupStatus status) => _names.AddSilos(Group, status);
+
     /// <summary>Records where a peer is stored.</summary>
     /// <param name="isListed">Whether the location comes from the membership.</param>
     public void Learn(PeerId peer, string location, bool isListed = false)

@@ -49,7 +49,6 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
         (_grains, _forwarded, _storage, _locations, _databases) = (grains, forwarded, storage, locations, databases);
         _others = new RemoteSiloStatusCache(own: "", Members(), group, Transport(), member => LocationOf(member.Id));
         Hosted = new HostedGroup(group, hosted, this, _others, Time, log);
-        Gateway.AddSilos = status => names.AddSilos(group, status);
     }
 
     /// <summary>The group number.</summary>

@@ -151,7 +151,7 @@ internal static class OrleansGroupExtensions
 /// peers. The groups are disposed last, when no grain can use them anymore.
 /// </remarks>
 internal sealed class OrleansGroupLifecycleParticipant(
-    OrleansGroupRunner groups, IReadOnlyList<GroupGateway> gateways, OrleansGroupOptions options, OwnMembershipMonitor standing,
+    OrleansGroupRunner groups, OrleansRaftGroupList list, OrleansGroupOptions options, OwnMembershipMonitor standing,
     ISiloStatusOracle silos, IServiceProvider services, ILogger<OrleansGroups> log)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
@@ -177,8 +177,7 @@ internal sealed class OrleansGroupLifecycleParticipant(
     {
         if (!options.OwnsMembership)
             MembershipSettings.WarnAboutDifferences(services, log);
-        foreach (GroupGateway gateway in gateways)
-            gateway.GetUncertainty = standing.GetUncertainty;
+        list.Hosted.GetUncertainty = standing.GetUncertainty;
         _standing = Task.Run(() => standing.RunAsync(_stopping.Token), cancellationToken);
         groups.Start();
         return Task.CompletedTask;

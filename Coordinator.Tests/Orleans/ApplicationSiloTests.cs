@@ -62,9 +62,9 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     {
         _secretKeys = [new byte[32]];
         await StartAsync(Options());
-        await UntilAsync(() => Task.FromResult(Silo.Groups.Gateways[0].SecretKeys().Count > 0), "the first silo has learned the key");
-        Assert.Equal(SecretKey.IdOfFirst(_secretKeys), Assert.Single(Silo.Groups.Gateways[0].SecretKeys()).Key);
-        Assert.Empty(Running[1].Groups.Gateways[0].SecretKeys());
+        await UntilAsync(() => Task.FromResult(Silo.Groups.Gateways[0].Host.GetSecretKeys().Count > 0), "the first silo has learned the key");
+        Assert.Equal(SecretKey.IdOfFirst(_secretKeys), Assert.Single(Silo.Groups.Gateways[0].Host.GetSecretKeys()).Key);
+        Assert.Empty(Running[1].Groups.Gateways[0].Host.GetSecretKeys());
     }
 
     [Fact]

@@ -52,10 +52,10 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         using CancellationTokenSource timeout = new(WaitTimeout);
         while (!gateway.IsReady)
             await Task.Delay(10, timeout.Token);
-        Assert.False(gateway.HasTakenPart());
+        Assert.False(gateway.Host.HasStartedPeers());
 
         _silos.Lose = (_, _) => false;
-        while (!gateway.HasTakenPart())
+        while (!gateway.Host.HasStartedPeers())
             await Task.Delay(10, timeout.Token);
     }
 

@@ -51,10 +51,10 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
         using CancellationTokenSource timeout = new(WaitTimeout);
-        while (_silos.On("a").Gateways[0].SecretKeys().Count == 0)
+        while (_silos.On("a").Gateways[0].Host.GetSecretKeys().Count == 0)
             await Task.Delay(20, timeout.Token);
-        Assert.Equal([new SiloEncryptionKeyId("b", 7)], _silos.On("a").Gateways[0].SecretKeys());
-        Assert.Empty(_silos.On("b").Gateways[0].SecretKeys());
+        Assert.Equal([new SiloEncryptionKeyId("b", 7)], _silos.On("a").Gateways[0].Host.GetSecretKeys());
+        Assert.Empty(_silos.On("b").Gateways[0].Host.GetSecretKeys());
     }
 
     [Fact]

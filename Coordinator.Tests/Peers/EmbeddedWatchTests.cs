@@ -218,7 +218,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     [Fact]
     public async Task Without_a_replica_a_new_watch_fails_with_NoQuorum()
     {
-        await using var alone = new GroupGateway(0, TimeSpan.FromMilliseconds(200), TimeProvider.System);
+        await using var alone = new GroupGateway(0, IGatewayHost.None, TimeSpan.FromMilliseconds(200), TimeProvider.System);
         await using IAsyncEnumerator<WatchPage> pages =
             alone.WatchAsync(Config("a", 0), _timeout.Token).GetAsyncEnumerator();
 

@@ -61,7 +61,7 @@ public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipSc
         await UntilAsync(() => Task.FromResult(Leader() is not null), () => "a leader is elected");
         HostedGroup group = Silos["a"].Hosted;
         // The application has blocked the thread pool, which delays only the membership check.
-        group.Gateway.GetUncertainty = () => "This silo was paused.";
+        Silos.On("a").Hosted.GetUncertainty = () => "This silo was paused.";
         QuorumMonitor monitor = new(TimeProvider.System, NullLogger.Instance);
 
         await UntilAsync(() => Task.FromResult(!monitor.Check(group)), () => "the group has a quorum");

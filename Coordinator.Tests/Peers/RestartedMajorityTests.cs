@@ -23,7 +23,8 @@ public sealed class RestartedMajorityTests(PostgresServer server) : IClassFixtur
     public async Task InitializeAsync()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
-        await TestWaits.UntilAsync(() => SilosInMemory.Ids.All(silo => _silos[silo].Gateway is { IsReady: true } gateway && gateway.HasTakenPart()));
+        await TestWaits.UntilAsync(
+            () => SilosInMemory.Ids.All(silo => _silos[silo].Gateway is { IsReady: true } gateway && gateway.Host.HasStartedPeers()));
     }
 
     public Task DisposeAsync() => _silos.EndAsync();

@@ -11,8 +11,10 @@ namespace Coordinator.Tests.Silo;
 /// an acquire request waits until the caller abandons the request. An acquire request without a wait time fails
 /// immediately instead.
 /// </summary>
-internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
+internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group, new TestGatewayHost())
 {
+    public TestGatewayHost TestHost => (TestGatewayHost)Host;
+
     private readonly SortedDictionary<string, ConfigEntry> _config = new(StringComparer.Ordinal);
     private readonly SortedDictionary<long, SessionInfo> _sessions = [];
     private readonly SortedDictionary<string, LockInfo> _locks = new(StringComparer.Ordinal);

@@ -12,8 +12,10 @@ namespace Coordinator.Tests.Silo;
 /// A gateway to a fake group that consists only of a state machine, without Raft or storage. Commands and queries
 /// complete immediately, and requests that wait for a lock are never completed.
 /// </summary>
-internal sealed class StateMachineGateway(StateSettings? settings = null, CoordinationState? state = null) : GroupGateway
+internal sealed class StateMachineGateway(StateSettings? settings = null, CoordinationState? state = null) : GroupGateway(group: 0, new TestGatewayHost())
 {
+    public TestGatewayHost TestHost => (TestGatewayHost)Host;
+
     private readonly Lock _lock = new();
 
     public State.StateGroup Log { get; } = new(state ?? CoordinationState.Create(

@@ -83,7 +83,7 @@ public sealed class SecretValueTests
 
         // Once this silo knows that another silo has the encryption key, it returns StorageUnavailable, which makes the
         // .NET client switch to another silo.
-        group.SecretKeys = () => [new SiloEncryptionKeyId("first", new SecretKey(Key.Span).Id)];
+        group.TestHost.SecretKeys = [new SiloEncryptionKeyId("first", new SecretKey(Key.Span).Id)];
         (await other.SendAsync("GET", "/v1/config/secrets/password")).AssertProblem(ErrorCode.StorageUnavailable);
         HttpReply rejected = await other.SendAsync("PUT", "/v1/config/secrets/password", "hunter3");
         rejected.AssertProblem(ErrorCode.StorageUnavailable);

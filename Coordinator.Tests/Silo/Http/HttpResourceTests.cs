@@ -255,7 +255,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
         (await _silo.SendAsync("GET", "/health/ready")).AssertProblem(ErrorCode.NoQuorum);
 
         // The silo must not report ready until its own peers have started, so that a rolling update waits for them.
-        (_silo.Group.Ready, _silo.Group.HasTakenPart) = (true, () => false);
+        (_silo.Group.Ready, _silo.Group.TestHost.IsStarted) = (true, false);
         HttpReply starting = await _silo.SendAsync("GET", "/health/ready");
         Assert.Equal((HttpStatusCode.ServiceUnavailable, "Starting"), (starting.Status, starting.Code));
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/health/live")).Status);
@@ -275,9 +275,9 @@ public sealed class HttpResourceTests : IAsyncLifetime
     [Fact]
     public async Task The_startup_probe_keeps_passing_after_the_quorum_is_lost()
     {
-        (_silo.Group.Ready, _silo.Group.HasTakenPart) = (true, () => false);
+        (_silo.Group.Ready, _silo.Group.TestHost.IsStarted) = (true, false);
         Assert.Equal("Starting", (await _silo.SendAsync("GET", "/health/started")).Code);
-        _silo.Group.HasTakenPart = () => true;
+        _silo.Group.TestHost.IsStarted = true;
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/health/started")).Status);
 
         _silo.Group.Ready = false;

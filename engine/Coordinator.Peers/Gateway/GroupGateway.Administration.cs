@@ -5,8 +5,6 @@ namespace Coordinator.Grains;
 
 public partial class GroupGateway
 {
-    private volatile Func<ClusterRequest, CancellationToken, Task<ClusterAnswer>>? _administrate;
-
     /// <summary>
     /// Describes or changes the group's membership. A rejection is returned in the response and is never thrown.
     /// </summary>
@@ -19,9 +17,6 @@ public partial class GroupGateway
         ArgumentNullException.ThrowIfNull(request);
         return AdministerAsync(request, NewOrigin(), abandoned);
     }
-
-    internal void Attach(Func<ClusterRequest, CancellationToken, Task<ClusterAnswer>> administrate) =>
-        _administrate = administrate;
 
     private async Task<ClusterAnswer> AdministerAsync(ClusterRequest request, RequestOrigin origin, CancellationToken abandoned)
     {
@@ -53,10 +48,10 @@ public partial class GroupGateway
 
     private async Task<ClusterAnswer> AdministerLocallyAsync(ClusterRequest request, CancellationToken abandoned)
     {
-        ClusterAnswer response = _administrate is { } administrate && !_stopping.IsCancellationRequested
-            ? await administrate(request, abandoned)
+        ClusterAnswer response = !_stopping.IsCancellationRequested
+            ? await Host.AdministerAsync(request, abandoned)
             : new ClusterAnswer { Error = NoLeaderCode, Message = ErrorText.Of(NoLeaderCode) };
-        if (response.Group is { } described && Database?.Invoke()?.UpgradeWarning is { } warning)
+        if (response.Group is { } described && Host.GetDatabaseHealth()?.UpgradeWarning is { } warning)
             described.UpgradeWarning = warning;
         return response;
     }
@@ -65,15 +60,8 @@ public partial class GroupGateway
     internal async Task WaitForChangeAsync(Func<bool> isThere, TimeSpan longest, CancellationToken cancellationToken)
     {
         TaskCompletionSource changed = _changed;
-        if (isThere())
-            return;
-        try
-        {
-            await changed.Task.WaitAsync(longest, _time, cancellationToken);
-        }
-        catch (TimeoutException)
-        {
-            // A timeout is not an error, because the caller checks its condition again after this method returns.
-        }
+        // A timeout is not an error, because the caller checks its condition again after this method returns.
+        if (!isThere())
+            await SingleThreadTaskCombinators.WaitAsync(changed.Task, longest, _time, cancellationToken);
     }
 }

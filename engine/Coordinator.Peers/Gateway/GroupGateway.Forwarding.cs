@@ -20,12 +20,6 @@ public partial class GroupGateway
     /// </summary>
     internal string? Notice { get; set; }
 
-    /// <summary>
-    /// A callback that returns the reason why this silo's view of the group is unreliable, even if the local peers
-    /// report no problem. The callback returns <see langword="null"/> if the view is reliable.
-    /// </summary>
-    internal Func<string?> GetUncertainty { get; set; } = () => null;
-
     private bool NeedsRelay => _others!.LeadersSilo(LocalStatus()) is null;
 
     /// <summary>Handles a request that another silo forwarded.</summary>

@@ -15,7 +15,7 @@ public partial class GroupGateway
     /// <summary>
     /// The guard that limits the silo to one snapshot request at a time. All groups of the silo share it.
     /// </summary>
-    internal SnapshotRequestLimiter SnapshotRequestLimiter { get; set; } = new();
+    internal SnapshotRequestLimiter SnapshotRequestLimiter { get; init; } = new();
 
     /// <summary>
     /// Takes a snapshot that reflects the group's state at some time after this call started. Dispose the result after

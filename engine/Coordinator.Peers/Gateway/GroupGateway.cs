@@ -28,66 +28,40 @@ public partial class GroupGateway : IAsyncDisposable
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
-    /// A callback that reports which failures an acknowledged write can survive. The result is shown in the group
-    /// status. If the callback is <see langword="null"/>, the status omits this information.
-    /// </summary>
-    internal Func<Durability?>? Durability { get; set; }
-
-    /// <inheritdoc cref="IPeerHost.GetTolerance"/>
-    internal Func<GroupStatusView, FailureTolerance> Tolerance { get; set; } = view => FailureTolerance.Of(view, _ => [PeerFailureDomain.SharedDatabase]);
-
-    /// <inheritdoc cref="IPeerHost.GetSupportedLevels"/>
-    internal Func<IReadOnlyList<SiloFeatureLevel>> SupportedLevels { get; set; } = () => [];
-
-    /// <inheritdoc cref="IPeerHost.GetSecretKeys"/>
-    internal Func<IReadOnlyList<SiloEncryptionKeyId>> SecretKeys { get; set; } = () => [];
-
-    /// <summary>
-    /// Returns whether this silo has started all of its peers, so that another silo can be stopped safely.
-    /// </summary>
-    internal Func<bool> HasTakenPart { get; set; } = () => true;
-
-    internal Func<Storage.DatabaseHealth>? Database { get; set; }
-
-    /// <inheritdoc cref="HostedGroup.LongWaits"/>
-    internal Func<LongWaits?> LongWaits { get; set; } = () => null;
-
-    /// <inheritdoc cref="IPeerHost.DescribeAbsent"/>
-    internal Func<MemberFact, UnreportedPeerStatus> DescribeAbsent { get; set; } = _ => UnreportedPeerStatus.Unknown("");
-
-    /// <summary>
-    /// A callback that adds each peer's current silo to the group status. The callback is set if the membership records
-    /// identify a peer's location by database. It is <see langword="null"/> if the records already name each peer's
-    /// silo.
-    /// </summary>
-    internal Func<GroupStatus, GroupStatus>? AddSilos { get; set; }
-
-    /// <summary>
     /// Initializes a gateway for an in-memory test double, so that the client interfaces can be tested without a group.
     /// </summary>
     protected GroupGateway(int group = 0)
-        : this(group, TimeSpan.Zero, TimeProvider.System, others: null)
+        : this(group, IGatewayHost.None)
+    {
+    }
+
+    /// <summary>Initializes a gateway whose derived class serves all requests.</summary>
+    private protected GroupGateway(int group, IGatewayHost host)
+        : this(group, host, TimeSpan.Zero, TimeProvider.System)
     {
     }
 
     /// <param name="others">The other silos, or <see langword="null"/> if all peers run in this process.</param>
-    internal GroupGateway(int group, TimeSpan leaderTimeout, TimeProvider time, RemoteSiloStatusCache? others = null)
+    internal GroupGateway(int group, IGatewayHost host, TimeSpan leaderTimeout, TimeProvider time, RemoteSiloStatusCache? others = null)
     {
         _group = group;
+        Host = host;
         _leaderTimeout = leaderTimeout;
         _time = time;
         _others = others;
         _sessions = new SessionEndListeners(group);
         _bursts = new RequestBurstLimiter(ReachLeaderAsync, RunInBackground, time);
         _forwarder = others is null ? null : new RequestForwarder(others, IsSuperseded, time);
-        _grants = new GrantWaiter(
-            group, (
-                command, abandoned) => ExecuteAsync(command, NewOrigin(), abandoned), RunInBackground, leaderTimeout * 2, SingleThreadTimeProvider.For(time),
-            _stopping.Token);
+        _grants = new GrantWaiter(group, ExecuteUnqueuedAsync, RunInBackground, leaderTimeout * 2, SingleThreadTimeProvider.For(time), _stopping.Token);
     }
 
     /// <summary>The group number.</summary>
     public int Group => _group;
+
+    internal IGatewayHost Host { get; }
+
+    /// <summary>The gateway that a caller on a dedicated thread must use.</summary>
+    internal GroupGateway ForDedicatedThread => QueuesBursts ? field ??= new DedicatedThreadGateway(this) : this;
 
     /// <summary>The number of events that may have changed the leader or this silo's view of the leader.</summary>
     internal long Changes => Interlocked.Read(ref _changes);
@@ -96,7 +70,7 @@ public partial class GroupGateway : IAsyncDisposable
     /// Whether a linearizable request can be served now. This requires a leader that has a quorum and has committed an
     /// entry in its term.
     /// </summary>
-    public virtual bool IsReady => GetUncertainty() is null && HasQuorum;
+    public virtual bool IsReady => Host.GetUncertainty() is null && HasQuorum;
 
     /// <summary>Whether a leader with a quorum is known, even if this silo doubts its own membership.</summary>
     internal bool HasQuorum => _peers.Any(peer => peer.Status.IsReady) || IsLeaderServing();
@@ -104,8 +78,7 @@ public partial class GroupGateway : IAsyncDisposable
     /// <summary>The feature level, or null if unknown. Reading it costs less than <see cref="GetStatus"/>.</summary>
     internal virtual int? KnownFeatureLevel => GroupStatusView.Of(_group, _peers, _others).FeatureLevel is > 0 and var level ? level : null;
 
-    // A caller on a dedicated thread must not wait for requests that need the thread pool.
-    private bool QueuesBursts => _others is not null && !SingleThreadTaskCombinators.IsDedicated;
+    private bool QueuesBursts => _others is not null;
 
     /// <summary>
     /// Proposes <paramref name="command"/> and returns its result. The result is never <see cref="Outcome.Queued"/>,
@@ -121,14 +94,14 @@ public partial class GroupGateway : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(command);
         return QueuesBursts && RequestBurstLimiter.AppliesTo(command)
             ? ExecuteInTurnAsync(command, abandoned)
-            : ExecuteAsync(command, NewOrigin(), abandoned);
+            : ExecuteUnqueuedAsync(command, abandoned);
     }
 
     /// <summary>Executes a query. The read is linearizable unless the query requests a serializable read.</summary>
     public virtual Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(query);
-        return QueuesBursts && RequestBurstLimiter.AppliesTo(query) ? QueryInTurnAsync(query, abandoned) : QueryAsync(query, NewOrigin(), abandoned);
+        return QueuesBursts && RequestBurstLimiter.AppliesTo(query) ? QueryInTurnAsync(query, abandoned) : QueryUnqueuedAsync(query, abandoned);
     }
 
     /// <summary>
@@ -178,15 +151,15 @@ public partial class GroupGateway : IAsyncDisposable
     public virtual GroupStatus GetStatus()
     {
         GroupStatusView view = GroupStatusView.Of(_group, _peers, _others);
-        FailureTolerance tolerance = Tolerance(view);
-        GroupStatus status = GroupStatusBuilder.StatusOf(view, _others, SupportedLevels(), DescribeAbsent, GetUncertainty() ?? Notice) with
+        FailureTolerance tolerance = Host.GetTolerance(view);
+        GroupStatus status = GroupStatusBuilder.StatusOf(view, _others, Host.GetSupportedLevels(), Host.DescribeAbsent, Host.GetUncertainty() ?? Notice) with
         {
             FailuresTolerated = tolerance.Failures,
             LimitedBy = tolerance.LimitedBy,
-            Durability = Durability?.Invoke(),
-            Database = Database?.Invoke(),
+            Durability = Host.GetDurability(),
+            Database = Host.GetDatabaseHealth(),
         };
-        return AddSilos?.Invoke(status) ?? status;
+        return Host.AddSilos(status);
     }
 
     /// <summary>Stops the background work. Later requests are rejected.</summary>
@@ -197,6 +170,12 @@ public partial class GroupGateway : IAsyncDisposable
         await Task.WhenAll(_background.Keys);
         GC.SuppressFinalize(this);
     }
+
+    /// <summary>Executes a command without waiting for its turn during a burst.</summary>
+    internal Task<CommandAnswer> ExecuteUnqueuedAsync(Command command, CancellationToken abandoned) => ExecuteAsync(command, NewOrigin(), abandoned);
+
+    /// <summary>Executes a query without waiting for its turn during a burst.</summary>
+    internal Task<QueryAnswer> QueryUnqueuedAsync(Query query, CancellationToken abandoned) => QueryAsync(query, NewOrigin(), abandoned);
 
     /// <inheritdoc cref="RequestBurstLimiter.QueueEarly"/>
     internal Task? QueueEarly(ClientFrame frame, CancellationToken abandoned) => frame switch
@@ -249,7 +228,7 @@ public partial class GroupGateway : IAsyncDisposable
     private RequestOrigin NewOrigin() => new(_time.GetTimestamp(), IsForwarded: false);
 
     /// <summary>Tracks work that <see cref="DisposeAsync"/> waits for.</summary>
-    internal void RunInBackground(Task work)
+    internal virtual void RunInBackground(Task work)
     {
         if (work.IsCompletedSuccessfully)
             return;

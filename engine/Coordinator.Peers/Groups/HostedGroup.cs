@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Grains.Storage;
 using Coordinator.Peers.Threads;
 using Coordinator.Raft;
 using Coordinator.Replica;
@@ -16,7 +17,7 @@ namespace Coordinator.Peers;
 /// <remarks>
 /// Invariant: every change to the local view of the group is counted and reported to <see cref="HostedGroups"/>.
 /// </remarks>
-internal sealed class HostedGroup : IAsyncDisposable
+internal sealed class HostedGroup : IGatewayHost, IAsyncDisposable
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
@@ -32,7 +33,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     private readonly ConfigRecordPool _records = new();
     private volatile IReadOnlyList<PeerLoop> _peers = [];
     private long _version;
-    private volatile bool _hasTakenPart;
+    private volatile bool _hasStartedPeers;
 
     /// <param name="others">The other silos, or <see langword="null"/> if all peers run in this process.</param>
     public HostedGroup(int number, HostedGroups all, IPeerHost host, RemoteSiloStatusCache? others, TimeProvider time, ILogger log)
@@ -45,21 +46,9 @@ internal sealed class HostedGroup : IAsyncDisposable
         _lateJobs = new LeaderStatisticCache<int>(status => status.Jobs > 0, replica => replica.CountLateJobs(), time);
         _unregisteredJobs = new LeaderStatisticCache<int>(status => status.Jobs > 0, replica => replica.CountUnregisteredJobs(), time);
         _longWaits = new LeaderStatisticCache<LongWaits>(status => status.Waiters > 0, replica => replica.FindLongWaits(), time);
-        Gateway = new GroupGateway(number, host.LeaderTimeout, time, others)
-        {
-            SnapshotRequestLimiter = all.SnapshotRequestLimiter,
-            Durability = host.GetDurability,
-            Tolerance = host.GetTolerance,
-            Database = host.GetDatabaseHealth,
-            SupportedLevels = host.GetSupportedLevels,
-            SecretKeys = host.GetSecretKeys,
-            HasTakenPart = HasTakenPart,
-            LongWaits = LongWaits,
-            DescribeAbsent = host.DescribeAbsent,
-        };
+        Gateway = new GroupGateway(number, this, host.LeaderTimeout, time, others) { SnapshotRequestLimiter = all.SnapshotRequestLimiter };
         _administrator = new GroupAdminRequestHandler(this, time, log);
         _reconciler = new MembershipReconciler(this, time, log);
-        Gateway.Attach(_administrator.ExecuteAsync);
     }
 
     public int Number { get; }
@@ -159,7 +148,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// Returns whether this silo has started its peers. Once <see langword="true"/>, the result never changes. If a
     /// local peer fails later, the silo keeps serving requests by forwarding them to other silos.
     /// </summary>
-    private bool HasTakenPart() => _hasTakenPart || (_hasTakenPart = !Host.AwaitsPeers(View()));
+    public bool HasStartedPeers() => _hasStartedPeers || (_hasStartedPeers = !Host.AwaitsPeers(View()));
 
     public GroupStatusView View() => GroupStatusView.Of(Number, Peers, Others);
 
@@ -232,9 +221,28 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// <returns><see langword="true"/> if the method must be called again even if nothing changes.</returns>
     public bool Reconcile()
     {
-        // Call HasTakenPart for its side effect. It must record that the peers have started, even if no readiness check
-        // ever calls it.
-        _ = HasTakenPart();
+        // Record that the peers have started, even if no readiness check ever runs.
+        _ = HasStartedPeers();
         return _reconciler.Poll();
     }
+
+    string? IGatewayHost.GetUncertainty() => _all.GetUncertainty();
+
+    Durability? IGatewayHost.GetDurability() => Host.GetDurability();
+
+    FailureTolerance IGatewayHost.GetTolerance(GroupStatusView view) => Host.GetTolerance(view);
+
+    DatabaseHealth IGatewayHost.GetDatabaseHealth() => Host.GetDatabaseHealth();
+
+    IReadOnlyList<SiloFeatureLevel> IGatewayHost.GetSupportedLevels() => Host.GetSupportedLevels();
+
+    IReadOnlyList<SiloEncryptionKeyId> IGatewayHost.GetSecretKeys() => Host.GetSecretKeys();
+
+    LongWaits? IGatewayHost.GetLongWaits() => LongWaits();
+
+    UnreportedPeerStatus IGatewayHost.DescribeAbsent(MemberFact member) => Host.DescribeAbsent(member);
+
+    GroupStatus IGatewayHost.AddSilos(GroupStatus status) => Host.AddSilos(status);
+
+    Task<ClusterAnswer> IGatewayHost.AdministerAsync(ClusterRequest request, CancellationToken abandoned) => _administrator.ExecuteAsync(request, abandoned);
 }

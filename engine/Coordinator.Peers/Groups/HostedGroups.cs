@@ -34,6 +34,9 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
     /// <summary>An optional callback that receives the number of each changed group. It must not block.</summary>
     public Action<int>? OnGroupChanged { get; set; }
 
+    /// <inheritdoc cref="IGatewayHost.GetUncertainty"/>
+    public Func<string?> GetUncertainty { get; set; } = () => null;
+
     /// <summary>Sets the groups. Call this method once, before any group starts.</summary>
     public void SetGroups(IEnumerable<HostedGroup> groups)
     {

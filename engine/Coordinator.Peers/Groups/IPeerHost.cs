@@ -92,6 +92,9 @@ internal interface IPeerHost
     /// </summary>
     UnreportedPeerStatus DescribeAbsent(MemberFact member);
 
+    /// <summary>Adds each peer's current silo to a status, if the locations are databases instead of silos.</summary>
+    GroupStatus AddSilos(GroupStatus status) => status;
+
     /// <summary>Stops a local peer that has left the group and whose rows have been deleted.</summary>
     Task ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken);
 

@@ -132,7 +132,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
                 return Rejected(ErrorCode.MemberNotUpgraded, why);
             await Task.Delay(NewsInterval, time, cancellationToken);
         }
-        CommandAnswer response = await group.Gateway.ExecuteAsync(
+        CommandAnswer response = await group.Gateway.ForDedicatedThread.ExecuteAsync(
             new Command { Caller = group.Host.Caller, RaiseFeatureLevel = new RaiseFeatureLevel { Level = level } }, cancellationToken);
         if (response.Result.Error != ErrorCode.Ok)
             return Rejected(response.Result.Error, response.Message);
@@ -165,7 +165,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
         if (group.Gateway.Leader()?.Peer == peer)
             await _transfer.ToAsync(PeerId.None, _stopping.Token);
         var change = new ChangePeers { Changes = { new PeerChange { Remove = peer.Value } } };
-        CommandAnswer response = await group.Gateway.ExecuteAsync(
+        CommandAnswer response = await group.Gateway.ForDedicatedThread.ExecuteAsync(
             new Command { Caller = group.Host.Caller, ChangePeers = change }, _stopping.Token);
         if (response.Result.Error != ErrorCode.Ok)
             return Rejected(response.Result.Error, response.Message);

@@ -179,7 +179,7 @@ public sealed class SiloWarningMonitorTests : IDisposable
     [Fact]
     public async Task A_warning_is_shown_when_the_silo_lacks_the_secret_key_of_another_silo()
     {
-        await using StateMachineGateway group = new() { SecretKeys = () => [new SiloEncryptionKeyId("other", 7)] };
+        await using StateMachineGateway group = new() { TestHost = { SecretKeys = [new SiloEncryptionKeyId("other", 7)] } };
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
         await using SiloWarningMonitor lacking = new([], null, warnings, log, _time) { SecretKeys = [6], Host = new HostOf(group) };
@@ -225,7 +225,7 @@ public sealed class SiloWarningMonitorTests : IDisposable
     public async Task Deadlock_and_long_wait_warnings_are_shown_until_the_waits_end()
     {
         LongWaits? waits = null;
-        await using StateMachineGateway group = new() { LongWaits = () => waits };
+        await using StateMachineGateway group = new() { TestHost = { LongWaits = () => waits } };
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
         HostOf host = new(group);

@@ -40,7 +40,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         KeysOf known = new(secrets.DecryptionKeys);
         return new(
             () => (known.IsMadeOf(secrets.DecryptionKeys) ? known : known = new KeysOf(secrets.DecryptionKeys)).Keys, secrets.DeclaredPrefixes,
-            () => gateways[0].SecretKeys())
+            () => gateways[0].Host.GetSecretKeys())
         {
             Options = secrets,
             Offline = options.Offline,

@@ -31,7 +31,7 @@ internal abstract class SiloHost : IAsyncDisposable
     protected abstract string SiloId { get; }
 
     /// <summary>The result of the last health check of this silo's databases, or null if none has run.</summary>
-    public virtual DatabaseHealth? DatabaseHealth => Groups.Count == 0 ? null : Groups[0].Database?.Invoke();
+    public virtual DatabaseHealth? DatabaseHealth => Groups.Count == 0 ? null : Groups[0].Host.GetDatabaseHealth();
 
     /// <summary>
     /// Returns the size of the stored configuration, in bytes, for each Raft group that this silo leads.
@@ -45,7 +45,8 @@ internal abstract class SiloHost : IAsyncDisposable
     /// Groups that have not been inspected yet are omitted.
     /// </summary>
     public IEnumerable<(int Group, LongWaits Waits)> FindLongWaits() =>
-        Groups.Select(group => (group.Group, Waits: group.LongWaits())).Where(one => one.Waits is not null).Select(one => (one.Group, one.Waits!.Value));
+        Groups.Select(group => (group.Group, Waits: group.Host.GetLongWaits()))
+            .Where(one => one.Waits is not null).Select(one => (one.Group, one.Waits!.Value));
 
     /// <summary>Publishes this silo's status report to the other silos, if there are any.</summary>
     /// <param name="report">The report, which must not be modified afterward.</param>
@@ -66,7 +67,7 @@ internal abstract class SiloHost : IAsyncDisposable
     public int? FeatureLevel => Groups.Min(group => group.KnownFeatureLevel);
 
     /// <summary>Returns the names of the other members that do not support the cluster's feature level.</summary>
-    public virtual IReadOnlyList<string> FindOutdatedInstances() => Groups[0].SupportedLevels() is [_, ..] others && FeatureLevel is { } level
+    public virtual IReadOnlyList<string> FindOutdatedInstances() => Groups[0].Host.GetSupportedLevels() is [_, ..] others && FeatureLevel is { } level
         ? [.. others.Where(other => !UpgradeReadinessCheck.Applies(other.Level, level)).Select(other => other.Silo)]
         : [];
 
@@ -75,7 +76,7 @@ internal abstract class SiloHost : IAsyncDisposable
     /// if there is no such silo.
     /// </summary>
     public string? FindOtherSecretKey(IReadOnlyList<uint> known) => Groups.Count == 0 ? null
-        : Groups[0].SecretKeys().Where(other => !known.Contains(other.Key)).Select(other => other.Silo).FirstOrDefault();
+        : Groups[0].Host.GetSecretKeys().Where(other => !known.Contains(other.Key)).Select(other => other.Silo).FirstOrDefault();
 
     /// <summary>
     /// Returns whether every authenticated caller is allowed to administer the cluster, or null if that cannot be

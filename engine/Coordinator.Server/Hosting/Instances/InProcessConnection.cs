@@ -29,9 +29,14 @@ internal static class InProcessConnection
     {
         InMemoryMessageChannel channel = new();
         // The connection logs its own failure, and ends when either side closes it.
-        _ = SingleThreadContext.RunAsync("Coordinator own client", () => ServeAsync(channel, gateways, options, clusterId, log, stopping));
+        _ = SingleThreadContext.RunAsync("Coordinator own client", () => ServeOnDedicatedThreadAsync(channel, gateways, options, clusterId, log, stopping));
         return channel.OtherEnd;
     }
+
+    /// <inheritdoc cref="ServeAsync"/>
+    public static Task ServeOnDedicatedThreadAsync(
+        IMessageChannel channel, IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping) =>
+        ServeAsync(channel, [.. gateways.Select(gateway => gateway.ForDedicatedThread)], options, clusterId, log, stopping);
 
     /// <summary>Serves a client that has the permissions of the application itself.</summary>
     public static async Task ServeAsync(

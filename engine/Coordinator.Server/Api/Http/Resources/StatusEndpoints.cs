@@ -44,14 +44,14 @@ internal sealed class StatusEndpoints(ValidatingGateway gateway, UnencryptedSecr
     /// </summary>
     private Task StartedAsync(HttpContext context)
     {
-        _hasBeenReady = _hasBeenReady || (IsReady && gateway.Gateways.All(group => group.HasTakenPart()));
+        _hasBeenReady = _hasBeenReady || (IsReady && gateway.Gateways.All(group => group.Host.HasStartedPeers()));
         return _hasBeenReady ? HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.HealthJson, new("started")) : ReadyAsync(context);
     }
 
     private Task ReadyAsync(HttpContext context)
     {
         GroupStatus[] groups = GetStatus(context);
-        if (IsReady && !gateway.Gateways.All(group => group.HasTakenPart()))
+        if (IsReady && !gateway.Gateways.All(group => group.Host.HasStartedPeers()))
         {
             return ProblemDetailsWriter.WriteAsync(
                 context, "Starting", "This server forwards requests, but its own peers are not running yet. Do not stop another server now.",

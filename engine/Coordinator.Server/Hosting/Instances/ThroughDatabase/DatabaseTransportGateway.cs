@@ -11,8 +11,8 @@ namespace Coordinator.Server.Instances;
 /// <param name="here">Returns the group's own gateway while its peer runs in this instance, otherwise null.</param>
 /// <param name="failed">Returns the failed primary instances that this instance has replaced.</param>
 internal sealed class DatabaseTransportGateway(
-    int group, TimeSpan leaderTimeout, RemoteSiloStatusCache others, Func<GroupGateway?> here, Func<IEnumerable<SiloStatus>> failed)
-    : GroupGateway(group, leaderTimeout, TimeProvider.System, others)
+    int group, IGatewayHost host, TimeSpan leaderTimeout, RemoteSiloStatusCache others, Func<GroupGateway?> here, Func<IEnumerable<SiloStatus>> failed)
+    : GroupGateway(group, host, leaderTimeout, TimeProvider.System, others)
 {
     internal override int? KnownFeatureLevel => here()?.KnownFeatureLevel ?? base.KnownFeatureLevel;
 

@@ -16,7 +16,7 @@ namespace Coordinator.Server.Instances;
 /// the primary instance. It also exchanges the instances' status over those links.
 /// </summary>
 /// <remarks>Invariant: the gateways outlast a change of the primary, so clients stay connected.</remarks>
-internal sealed class InstanceRequestRouter : IAsyncDisposable
+internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
 {
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(5);
 
@@ -65,11 +65,8 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
         };
         _others = [.. Enumerable.Range(0, options.Groups).Select(group => new RemoteSiloStatusCache("", [], group, transport))];
         _gateways = [.. _others.Select((others, group) => new DatabaseTransportGateway(
-            group, LeaderTimeout, others, () => _primaryPeers?.Groups.Gateways[group],
+            group, this, LeaderTimeout, others, () => _primaryPeers?.Groups.Gateways[group],
             () => Replaced.Except(RemoteInstanceFacts.Select(facts => facts.Silo).Append(Name))))];
-        _gateways[0].SecretKeys = () => _primaryPeers is null
-            ? _others[0].SecretKeys()
-            : [.. RemoteInstanceFacts.Where(facts => facts.SecretKey != 0).Select(facts => new SiloEncryptionKeyId(facts.Silo, facts.SecretKey))];
     }
 
     public string Name { get; } = $"{Environment.MachineName}/{Guid.NewGuid().ToString()[..4]}";
@@ -78,6 +75,10 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     public Task<Guid> Bootstrapped => _bootstrapped.Task;
 
     public IReadOnlyList<GroupGateway> Gateways => _gateways;
+
+    IReadOnlyList<SiloEncryptionKeyId> IGatewayHost.GetSecretKeys() => _primaryPeers is null
+        ? _others[0].SecretKeys()
+        : [.. RemoteInstanceFacts.Where(facts => facts.SecretKey != 0).Select(facts => new SiloEncryptionKeyId(facts.Silo, facts.SecretKey))];
 
     /// <summary>The failed primary instances that this instance has replaced.</summary>
     public RecentlyFailedInstances Replaced { get; } = new(TimeProvider.System);

@@ -1,0 +1,41 @@
+using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Grains.Backup;
+
+namespace Coordinator.Peers;
+
+/// <summary>
+/// The view of a gateway for callers on a dedicated thread. Their requests bypass the
+/// <see cref="RequestBurstLimiter"/>, whose queue needs the thread pool.
+/// </summary>
+/// <remarks>Invariant: the view owns no state, and passes every request to <paramref name="inner"/>.</remarks>
+internal sealed class DedicatedThreadGateway(GroupGateway inner) : GroupGateway(inner.Group, inner.Host)
+{
+    public override bool IsReady => inner.IsReady;
+
+    public override bool IsCurrentHere => inner.IsCurrentHere;
+
+    public override bool HasReplica => inner.HasReplica;
+
+    internal override int? KnownFeatureLevel => inner.KnownFeatureLevel;
+
+    public override Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned) => inner.ExecuteUnqueuedAsync(command, abandoned);
+
+    public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned) => inner.QueryUnqueuedAsync(query, abandoned);
+
+    public override Task<KeepAliveAnswer> KeepAliveAsync(long sessionId, CancellationToken abandoned) => inner.KeepAliveAsync(sessionId, abandoned);
+
+    public override Task<KeepAliveAnswer> KeepAliveAsync(SessionKeepAlive request, CancellationToken abandoned) => inner.KeepAliveAsync(request, abandoned);
+
+    public override IAsyncEnumerable<WatchPage> WatchAsync(Watch watch, CancellationToken abandoned) => inner.WatchAsync(watch, abandoned);
+
+    public override Task<ClusterAnswer> AdministerAsync(ClusterRequest request, CancellationToken abandoned) => inner.AdministerAsync(request, abandoned);
+
+    public override Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned) => inner.SaveAsync(group, abandoned);
+
+    public override IDisposable OnSessionEnded(long sessionId, Action<SessionEnded> ended) => inner.OnSessionEnded(sessionId, ended);
+
+    public override GroupStatus GetStatus() => inner.GetStatus();
+
+    internal override void RunInBackground(Task work) => inner.RunInBackground(work);
+}
