@@ -40,7 +40,7 @@ internal sealed partial class GrantManager
         {
             PassOn(acquire);
         }
-        else if (IsOwnDeadlock(acquire))
+        else if (DeadlockDiagnoser.IsOwnDeadlock(acquire, _queues))
         {
             callers.Complete(acquire,
                 new CallResult.Rejected(ErrorCode.DeadlockDetected, "This client already holds the lock, so the acquire request would wait for itself."));
@@ -209,7 +209,7 @@ internal sealed partial class GrantManager
         {
             acquire.IsLongAt = TimeSpan.MaxValue;
             open.Arm(acquire);
-            DiagnoseLongWait(acquire);
+            _deadlocks.DiagnoseLongWait(acquire);
         }
         if (clock.Monotonic >= acquire.YieldAt)
             Yield(acquire);

@@ -57,7 +57,8 @@ internal sealed partial class GrantManager
         // Skip a lock that the client has already dropped, or that was granted after the server created the list.
         if (holding.Node is null || holding.Session.Reported is not { } reported || holding.Token > reported.Index)
             return;
-        SessionHolding?[] found = [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => Find(reported.Holdings, holding, part))];
+        SessionHolding?[] found =
+            [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => ReportedGrantMatcher.Find(reported.Holdings, holding, part))];
         if (found.Contains(null))
             LoseRevoked(holding);
         // If the caller has not received the lock yet, the client reports the release request later, when the caller
@@ -101,32 +102,5 @@ internal sealed partial class GrantManager
         holding.IsReleaseRequested = true;
         effects.Add(new ClientEffect.ReleaseRequested(holding, reason));
         effects.Log(new ClientDiagnosticEvent.ReleaseRequested(holding.Name, holding.Token, reason));
-    }
-
-    private static SessionHolding? Find(ILookup<ResourceKey, SessionHolding> held, HeldGrant holding, int part)
-    {
-        ResourceKey key = holding.Request.KeyOf(part);
-        // After this grant's upgrade was sent, the list can contain a fencing token that the client does not know yet.
-        // Accept any entry for the lock. LeaveQueues compares the grant again when the upgrade has ended.
-        bool isUpgrading = holding.Queues is [var queue] && queue.Acquires.Exists(acquire => acquire.Upgrades == holding);
-        IEnumerable<SessionHolding> alike = held[key].Where(one => isUpgrading || one.Token == holding.Token);
-        return holding.Request.IsCounted ? FindPermits([.. alike], holding, key) : alike.FirstOrDefault();
-    }
-
-    /// <summary>
-    /// Finds a semaphore grant in the server's list of the session's grants. Grants from the same Raft log entry share
-    /// a fencing token. Below feature level 9, releasing one such grant can remove another grant's item from the list.
-    /// A list item whose request ID matches no local grant can therefore represent this grant.
-    /// </summary>
-    private static SessionHolding? FindPermits(SessionHolding[] alike, HeldGrant holding, ResourceKey key)
-    {
-        if (Array.Find(alike, one => one.RequestId == holding.RequestId) is { } own)
-            return own;
-        if (alike.Length == 0)
-            return null;
-        HeldGrant[] held = [.. holding.Session.Holdings.Where(one => one.Request.IsCounted && one.Request.KeyOf(0) == key && one.Token == holding.Token)];
-        SessionHolding[] left = [.. alike.Where(one => !Array.Exists(held, other => other.RequestId == one.RequestId))];
-        int place = Array.IndexOf([.. held.Where(one => !Array.Exists(alike, other => other.RequestId == one.RequestId))], holding);
-        return place >= 0 && place < left.Length ? left[place] : null;
     }
 }

@@ -9,17 +9,11 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed partial class GrantManager
 {
-    // A quorum check is a linearizable read that shows that the cluster is reachable. One check serves all try-acquire
-    // requests that started before it was sent. Checks are numbered from 1.
-    private QueryOperation? _quorumCheck;
-    private long _startedChecks;
-    private long _passedCheck;
-
     private static CallResult.Rejected ReadLockNotHeld => new(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true));
 
     private void BeginTry(AcquireOperation acquire)
     {
-        acquire.QuorumCheck = _startedChecks + 1;
+        acquire.QuorumCheck = _quorumChecks.Next;
         if (Decide(acquire))
             return;
         _queues.Enter(acquire);
@@ -51,7 +45,7 @@ internal sealed partial class GrantManager
 
     private bool IsUndecided(AcquireOperation acquire) =>
         !acquire.Queues.Any(queue => queue.IsInUse) && acquire.Queues.Any(queue => queue.Acquires.Count > 0)
-        && (acquire.QuorumCheck > _passedCheck || !acquire.Queues.Any(queue => queue.HasRivalOf(acquire)));
+        && (!_quorumChecks.HasPassed(acquire.QuorumCheck) || !acquire.Queues.Any(queue => queue.HasRivalOf(acquire)));
 
     // An upgrade conflicts neither with its own read lock nor with requests whose callers have left.
     private static bool AwaitsWithdrawals(AcquireOperation acquire) =>
@@ -76,32 +70,11 @@ internal sealed partial class GrantManager
         }
     }
 
-    /// <summary>
-    /// Starts a quorum check if the newest try-acquire request needs one. Cancels the running check if no try-acquire
-    /// requests remain.
-    /// </summary>
-    private void UpdateQuorumCheck()
-    {
-        if (_queues.Tries.Count == 0 && _quorumCheck is { } unneeded)
-        {
-            _quorumCheck = null;
-            open.Withdraw(unneeded);
-        }
-        else if (_quorumCheck is null && _queues.Tries.Last?.Value.QuorumCheck > _startedChecks)
-        {
-            _startedChecks++;
-            // Use a session lookup as the quorum check. It is a small read that every caller is allowed to make,
-            // whether or not session 1 exists.
-            _quorumCheck = new QueryOperation(new Query { GetSession = new GetSession { SessionId = 1 } }) { Id = open.NewId() };
-            open.Add(_quorumCheck);
-        }
-    }
+    private void UpdateQuorumCheck() => _quorumChecks.Update(_queues.Tries.Last?.Value);
 
     private void OnQuorumChecked(bool hasQuorum)
     {
-        _quorumCheck = null;
-        if (hasQuorum)
-            _passedCheck = _startedChecks;
+        _quorumChecks.Complete(hasQuorum);
         foreach (AcquireOperation acquire in _queues.Tries.ToArray())
         {
             if (acquire.IsInLocalQueue)

@@ -15,6 +15,8 @@ internal sealed partial class GrantManager(
     private readonly LocalWaitQueues _queues = new(options, clock, callers, open);
     private readonly MaxHoldDeadlineTracker _deadlines = new(options, clock);
     private readonly LockCache _unused = new(clock);
+    private readonly TryAcquireQuorumChecks _quorumChecks = new(open);
+    private readonly DeadlockDiagnoser _deadlocks = new(options, clock, effects, open);
 
     /// <summary>
     /// The acquire requests that wait behind other callers of this client and have not been sent to the cluster yet.
@@ -66,8 +68,8 @@ internal sealed partial class GrantManager(
         if (query.Measures is { } mark)
             OnMeasured(mark, response);
         else if (query.Searches is { } search)
-            OnSearched(search, response);
-        else if (query == _quorumCheck)
+            _deadlocks.OnSearched(search, response);
+        else if (_quorumChecks.IsRunning(query))
             OnQuorumChecked(hasQuorum: true);
         else if (query.CheckedQueue is { } queue)
             OnWaitersChecked(queue, response.Locks.Any(info => info.Waiters.Count > 0));
@@ -80,7 +82,7 @@ internal sealed partial class GrantManager(
             Lose(unmeasured, "The remaining hold time could not be read from the cluster.", isOverInLog: false);
         if (query.CheckedQueue is { } queue)
             OnWaitersChecked(queue, isAwaited: false);
-        if (query == _quorumCheck)
+        if (_quorumChecks.IsRunning(query))
             OnQuorumChecked(hasQuorum: false);
     }
 

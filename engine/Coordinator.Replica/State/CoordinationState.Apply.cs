@@ -146,7 +146,7 @@ public sealed partial class CoordinationState
     /// </summary>
     internal bool KnowsNonceOf(Command command) =>
         (command.CreateSession is { } create && Sessions.FindRepeated(create) is not null)
-        || (command.AcquireLease is { } acquire && Holdings.FindRepeated(acquire) is not null);
+        || (command.AcquireLease is { } acquire && Holdings.Leases.FindRepeated(acquire) is not null);
 
     // Ends the sessions, waiting requests, leases and other items whose deadlines have passed. The items are processed
     // by deadline and then by ID. Freed resources are granted only after all expired items have ended (safety rule 17).
@@ -214,7 +214,7 @@ public sealed partial class CoordinationState
             case Command.OperationOneofCase.CreateSession
                 when Sessions.FindRepeated(command.CreateSession) is { } known && !Access.IsOwn(known.Owner, command.Identity):
             case Command.OperationOneofCase.AcquireLease
-                when Holdings.FindRepeated(command.AcquireLease) is { } live && !Access.IsOwn(live.Lease!.Owner, command.Identity):
+                when Holdings.Leases.FindRepeated(command.AcquireLease) is { } live && !Access.IsOwn(live.Lease!.Owner, command.Identity):
                 return Reject(ErrorCode.RequestMismatch);
             case Command.OperationOneofCase.CreateSession:
                 return CreateSession(command, context);

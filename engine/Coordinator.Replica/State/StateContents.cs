@@ -53,7 +53,7 @@ public sealed record StateContents
             BoundKeys = bound,
             Sessions = state.SessionCount,
             Holdings = claims.Count(claim => claim.IsHolding),
-            Leases = state.Holdings.LeaseCount,
+            Leases = state.Holdings.Leases.Count,
             Waits = claims.Count(claim => !claim.IsHolding),
             CompactedRevision = state.Config.OldestRevision,
             HeldBackUntilUs = Math.Max(state.Holdings.HeldBackUntilUs, state.Holdings.LeasesHeldBackUntilUs),

@@ -34,7 +34,7 @@ internal sealed partial class LockTable
             return rejected;
         // A lock with a minimum hold time stays blocked even after its session has ended. The per-session limits do not
         // cover such blocked locks, so limit their total number.
-        if (claim.AtLeastUs > 0 && DelayedCount >= MaxDelayedResources)
+        if (claim.AtLeastUs > 0 && _delays.Count >= MaxDelayedResources)
             return StoredCommandResult.Rejected(ErrorCode.ConfigurationFull);
         if (!claim.IsUpgrade && quotas.Binds(context.Caller) && FindExceeded(claim, session.Owner, waits: !isFree) is { } exceeded)
             return StoredCommandResult.Exceeds(exceeded);

@@ -24,10 +24,10 @@ internal sealed partial class LockTable
         jobs.End(part.Resource, claim.Token, result: null, context);
         RemoveHolder(part);
         if (!isFreeAtOnce)
-            ApplyMinimumHold(part, context);
+            _delays.ApplyMinimumHold(part, context);
         // If the lock was downgraded before its minimum hold time ended, a delay is still blocking it. End that delay,
         // because the lock must become free immediately.
-        else if (IsWithinMinimumHold(claim, context) && part.Resource.Delay is { } delay)
+        else if (LockDelayTable.IsWithinMinimumHold(claim, context) && part.Resource.Delay is { } delay)
             EndDelay(delay);
         Touch(part.Resource);
         NoteElection(part.Resource);
@@ -58,7 +58,8 @@ internal sealed partial class LockTable
         size.Forget(claim);
         claim.Session?.Holdings.Remove(claim.InSession);
         due.Remove(claim);
-        Forget(claim.Lease);
+        if (claim.Lease is { } lease)
+            Leases.Remove(lease);
     }
 
     private void EndOverdueHolding(LockClaim claim, in EntryApplyContext context)
@@ -71,7 +72,7 @@ internal sealed partial class LockTable
                 part, claim.Lease is null ? HoldingEndReason.MaxHoldPassed : HoldingEndReason.LeaseExpired, context);
         }
         if (claim.Lease is not null)
-            ApplyLockDelay(claim, context);
+            _delays.ApplyLockDelay(claim, context);
         foreach (PerResourceLockClaim part in over)
             EndPart(part, claim.Lease is null ? HoldingEnd.MaxHold : HoldingEnd.LeaseExpired, context);
         if (claim.Parts.Count > 0)

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -9,26 +8,13 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed partial class LockTable
 {
-    private readonly BlockSortedMap<UInt128, LockClaim, UInt128Comparer> _leasesByNonce = new();
-
-    public int LeaseCount { get; private set; }
-
-    public bool KnowsLeaseNonce(UInt128 nonce) => _leasesByNonce.TryGet(nonce, out _);
-
-    /// <summary>
-    /// Returns the live lease that was acquired with the same nonce, or <see langword="null"/> if there is none or the
-    /// request has no nonce.
-    /// </summary>
-    public LockClaim? FindRepeated(AcquireLease acquire) =>
-        NonceOf(acquire) is { } nonce && _leasesByNonce.TryGet(nonce, out LockClaim? live) ? live : null;
-
     /// <summary>
     /// Acquires a lease. If a live lease has the same nonce, the request is a retry and that lease is returned. The
     /// lease is also renewed, because the owner measures the TTL from the time it sent the retry.
     /// </summary>
     public ApplyResult AcquireLease(AcquireLease acquire, Principal owner, in EntryApplyContext context)
     {
-        if (FindRepeated(acquire) is { } live)
+        if (Leases.FindRepeated(acquire) is { } live)
         {
             return live.Parts[0].Resource.Name == acquire.Name && live.Label == acquire.Owner
                 ? Renewed(live, Outcome.Granted, owner, context)
@@ -39,7 +25,7 @@ internal sealed partial class LockTable
             Label = acquire.Owner,
             TraceId = acquire.TraceId,
             LockDelayUs = acquire.LockDelayUs,
-            Lease = new LeaseParameters(acquire.TtlUs, NonceOf(acquire), owner),
+            Lease = new LeaseParameters(acquire.TtlUs, LeaseIndex.NonceOf(acquire), owner),
         };
         PerResourceLockClaim part = CreatePart(claim, HoldingKind.Lease, acquire.Name, isShared: false, permits: 0);
         claim.Parts.Add(part);
@@ -47,12 +33,12 @@ internal sealed partial class LockTable
             return StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack).ToApplyResult();
         if (!part.Resource.HasRoomFor(part))
             return StoredCommandResult.NotAcquired.ToApplyResult();
-        if (LeaseCount >= settings.LeasesMax)
+        if (Leases.Count >= settings.LeasesMax)
             return StoredCommandResult.Rejected(ErrorCode.TooManyLeases).ToApplyResult();
         if (quotas.Binds(context.Caller) && FindExceeded(claim, owner, waits: false) is { } exceeded)
             return StoredCommandResult.Exceeds(exceeded).ToApplyResult();
         Adopt(part.Resource, limit: 0);
-        Remember(claim);
+        Leases.Add(claim);
         return WithTtl(claim, Grant(claim, context));
     }
 
@@ -94,9 +80,6 @@ internal sealed partial class LockTable
     public LockClaim? FindLease(string name, long leaseId) =>
         Find(HoldingKind.Lease, name)?.Holders.First?.Value.Claim is { } lease && lease.Token == leaseId ? lease : null;
 
-    private static UInt128? NonceOf(AcquireLease acquire) =>
-        acquire.Nonce.IsEmpty ? null : BinaryPrimitives.ReadUInt128BigEndian(acquire.Nonce.Span);
-
     private ApplyResult Renewed(LockClaim lease, Outcome outcome, Principal owner, in EntryApplyContext context)
     {
         LeaseParameters terms = lease.Lease!;
@@ -117,21 +100,5 @@ internal sealed partial class LockTable
         CommandResult reported = result.ToCommandResult();
         reported.TtlUs = lease.Lease!.TtlUs;
         return new ApplyResult(reported, 0);
-    }
-
-    private void Remember(LockClaim lease)
-    {
-        LeaseCount++;
-        if (lease.Lease!.Nonce is { } nonce)
-            _leasesByNonce.Add(nonce, lease);
-    }
-
-    private void Forget(LeaseParameters? terms)
-    {
-        if (terms is null)
-            return;
-        LeaseCount--;
-        if (terms.Nonce is { } nonce)
-            _leasesByNonce.Remove(nonce);
     }
 }

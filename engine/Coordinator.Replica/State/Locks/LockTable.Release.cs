@@ -116,7 +116,7 @@ internal sealed partial class LockTable
         if (isUpgradeable)
             held.Resource.Upgradeable = held;
         held.Claim.IsCacheable = false;
-        ApplyMinimumHold(held, context);
+        _delays.ApplyMinimumHold(held, context);
         Touch(held.Resource);
     }
 

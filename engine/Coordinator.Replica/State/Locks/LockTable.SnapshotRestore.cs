@@ -30,7 +30,7 @@ internal sealed partial class LockTable
         // The original entry index of the delay is not needed. It only orders delays that have the same deadline, and
         // their order does not matter.
         if (delayUntilUs != 0)
-            Delay(resource, delayUntilUs, entryIndex: 0);
+            _delays.Delay(resource, delayUntilUs, entryIndex: 0);
     }
 
     /// <summary>
@@ -52,7 +52,7 @@ internal sealed partial class LockTable
     public void RestoreHolding(LockClaim claim)
     {
         if (claim.Lease is not null)
-            Remember(claim);
+            Leases.Add(claim);
         Hold(claim);
         _electionsChanged.Clear();
     }

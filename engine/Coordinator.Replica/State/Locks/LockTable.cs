@@ -30,6 +30,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     private readonly BlockSortedMap<string, LockResource, OrdinalKeyComparer>[] _byKind = [new(), new(), new(), new()];
     private readonly SortedSet<LockResource> _touched = new(ByKindAndName);
     private readonly SortedSet<LockResource> _electionsChanged = new(ByKindAndName);
+    private readonly LockDelayTable _delays = new(due);
 
     /// <summary>The number of granted requests. A request for several resources counts once.</summary>
     public int HeldCount { get; private set; }
@@ -37,10 +38,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     /// <summary>The number of waiting requests.</summary>
     public int WaitingCount { get; private set; }
 
-    /// <summary>
-    /// The number of resources that are blocked by a lock delay or a minimum hold time. Most of them have no holder.
-    /// </summary>
-    public int DelayedCount { get; private set; }
+    public LeaseIndex Leases { get; } = new();
 
     public BlockSortedMap<string, LockResource, OrdinalKeyComparer> Of(HoldingKind kind) => _byKind[(int)kind];
 
@@ -81,7 +79,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
         foreach (LockClaim holding in session.HoldingsInOrder())
         {
             if (reason == SessionEndReason.Expired)
-                ApplyLockDelay(holding, context);
+                _delays.ApplyLockDelay(holding, context);
             EndHolding(holding, HowEnded(reason), context);
         }
     }
@@ -162,6 +160,12 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
     {
         Of(resource.Kind).Add(resource.Name, resource);
         size.Count(resource, 1);
+    }
+
+    private void EndDelay(LockDelay delay)
+    {
+        _delays.Remove(delay);
+        Touch(delay.Resource);
     }
 
     private void Touch(LockResource resource) => _touched.Add(resource);

@@ -104,7 +104,7 @@ internal static class LockClaimSerializer
     {
         long ttlUs = reader.Int64("a lease's TTL", CommandRules.TtlMinUs, CommandRules.TtlMaxUs);
         UInt128? nonce = reader.Flag("whether a lease has a nonce") ? reader.UInt128("a nonce") : null;
-        if (nonce is { } known && state.Holdings.KnowsLeaseNonce(known))
+        if (nonce is { } known && state.Holdings.Leases.Contains(known))
             reader.Fail("two leases have the same nonce.");
         return new LeaseParameters(
             ttlUs, nonce,

@@ -10,8 +10,8 @@ internal static class SnapshotConsistencyCheck
             foreach (LockResource resource in state.Holdings.Of(kind).All())
                 CheckResource(state, reader, resource);
         }
-        if (state.Holdings.LeaseCount > state.Settings.LeasesMax)
-            reader.Fail($"the lease count {state.Holdings.LeaseCount} exceeds the limit.");
+        if (state.Holdings.Leases.Count > state.Settings.LeasesMax)
+            reader.Fail($"the lease count {state.Holdings.Leases.Count} exceeds the limit.");
         foreach (Session session in state.Sessions.ById.All())
             CheckSession(state, reader, session);
     }

@@ -7,9 +7,10 @@ namespace Coordinator.Client.Machine;
 /// logged and continues to wait, because another task might release the lock. It is rejected instead if the caller has
 /// set <c>RejectDeadlock</c>, which declares that no other task uses the session.
 /// </summary>
-internal sealed partial class GrantManager
+internal sealed class DeadlockDiagnoser(
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, PendingOperations operations)
 {
-    private void DiagnoseLongWait(AcquireOperation acquire)
+    public void DiagnoseLongWait(AcquireOperation acquire)
     {
         if (FindOwnBlocker(acquire) is { } held)
             effects.Log(new ClientDiagnosticEvent.OwnHoldingAwaited(held.Name, held.Token, held.Request.Label));
@@ -27,16 +28,15 @@ internal sealed partial class GrantManager
     /// <summary>
     /// Returns whether the request would wait for a lock that this client holds and that no other task can release.
     /// </summary>
-    private bool IsOwnDeadlock(AcquireOperation acquire) =>
-        !acquire.Request.IsConcurrent && FindOwnBlocker(acquire) is not null
-        && !_queues.HasWaiters;
+    public static bool IsOwnDeadlock(AcquireOperation acquire, LocalWaitQueues queues) =>
+        !acquire.Request.IsConcurrent && FindOwnBlocker(acquire) is not null && !queues.HasWaiters;
 
     private void Search(DeadlockCycleSearch search) => Begin(search, search.Begin());
 
     private void Begin(DeadlockCycleSearch search, Query query) =>
-        open.Add(new QueryOperation(query) { Id = open.NewId(), Searches = search });
+        operations.Add(new QueryOperation(query) { Id = operations.NewId(), Searches = search });
 
-    private void OnSearched(DeadlockCycleSearch search, QueryAnswer response)
+    public void OnSearched(DeadlockCycleSearch search, QueryAnswer response)
     {
         if (search.Acquire is not { Caller: not null, Session.IsAlive: true })
             return;
@@ -59,7 +59,7 @@ internal sealed partial class GrantManager
         else if (acquire is { IsResolved: false, IsTrying: false })
         {
             (acquire.SuspectedCycle, acquire.IsLongAt) = (cycle, clock.Monotonic + 2 * options.SessionTtl);
-            open.Arm(acquire);
+            operations.Arm(acquire);
         }
     }
 }

@@ -1,9 +1,13 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>Blocks a resource during the lock delay after a holder's death, and during a minimum hold time.</summary>
-internal sealed partial class LockTable
+/// <remarks>Invariant: a resource has at most one delay, whose deadline is in <paramref name="due"/>.</remarks>
+internal sealed class LockDelayTable(DeadlineHeap due)
 {
-    private void ApplyLockDelay(LockClaim claim, in EntryApplyContext context)
+    /// <summary>The number of blocked resources. Most of them have no holder.</summary>
+    public int Count { get; private set; }
+
+    public void ApplyLockDelay(LockClaim claim, in EntryApplyContext context)
     {
         if (claim.LockDelayUs == 0)
             return;
@@ -11,7 +15,7 @@ internal sealed partial class LockTable
             Delay(part.Resource, EntryApplyContext.After(context.LogTimeUs, claim.LockDelayUs), context.Index);
     }
 
-    private void Delay(LockResource resource, long untilUs, long entryIndex)
+    public void Delay(LockResource resource, long untilUs, long entryIndex)
     {
         if (resource.Delay is { } delay)
         {
@@ -19,30 +23,29 @@ internal sealed partial class LockTable
                 due.Postpone(delay, untilUs);
             return;
         }
-        DelayedCount++;
+        Count++;
         resource.Delay = new LockDelay(resource, entryIndex) { DueUs = untilUs };
         due.Add(resource.Delay);
     }
 
-    private void EndDelay(LockDelay delay)
+    public void Remove(LockDelay delay)
     {
-        DelayedCount--;
+        Count--;
         due.Remove(delay);
         delay.Resource.Delay = null;
-        Touch(delay.Resource);
     }
 
     /// <summary>
     /// Blocks other requests for a lock until its minimum hold time ends. Called when the holder releases or downgrades
     /// the lock.
     /// </summary>
-    private void ApplyMinimumHold(PerResourceLockClaim part, in EntryApplyContext context)
+    public void ApplyMinimumHold(PerResourceLockClaim part, in EntryApplyContext context)
     {
         if (IsWithinMinimumHold(part.Claim, context))
             Delay(part.Resource, MinimumHoldEndOf(part.Claim), context.Index);
     }
 
-    private static bool IsWithinMinimumHold(LockClaim claim, in EntryApplyContext context) =>
+    public static bool IsWithinMinimumHold(LockClaim claim, in EntryApplyContext context) =>
         claim.AtLeastUs > 0 && MinimumHoldEndOf(claim) > context.LogTimeUs;
 
     private static long MinimumHoldEndOf(LockClaim claim) => EntryApplyContext.After(claim.SinceUs, claim.AtLeastUs);
