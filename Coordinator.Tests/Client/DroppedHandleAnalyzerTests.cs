@@ -1,23 +1,10 @@
-using System.Collections.Immutable;
 using Coordinator.Client.Analyzers;
-using Microsoft.CodeAnalysis;
-using Microsoft.CodeAnalysis.CSharp;
-using Microsoft.CodeAnalysis.Diagnostics;
 
 namespace Coordinator.Tests.Client;
 
 /// <summary>Tests the analyzer that warns when code drops a handle without disposing it.</summary>
 public sealed class DroppedHandleAnalyzerTests
 {
-    private static readonly MetadataReference[] References =
-    [
-        .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
-            .Where(file => Path.GetFileName(file) is var name
-                && (name.StartsWith("System.", StringComparison.Ordinal)
-                    || name is "netstandard.dll" or "Coordinator.Client.dll" or "Coordinator.Contracts.dll"))
-            .Select(file => MetadataReference.CreateFromFile(file)),
-    ];
-
     [Theory]
     [InlineData("await client.Locks.AcquireAsync(\"a\");")]
     [InlineData("client.Locks.AcquireAsync(\"a\");")]
@@ -52,10 +39,6 @@ public sealed class DroppedHandleAnalyzerTests
             using System; using System.Threading.Tasks; using Coordinator.Client;
             internal static class Program { internal static async Task RunAsync(CoordinatorClient client) { await Task.Yield(); {{code}} } }
             """;
-        CSharpCompilation compilation = CSharpCompilation.Create(
-            "user", [CSharpSyntaxTree.ParseText(program)], References, new CSharpCompilationOptions(OutputKind.DynamicallyLinkedLibrary));
-        Assert.Empty(compilation.GetDiagnostics().Where(problem => problem.Severity == DiagnosticSeverity.Error));
-        ImmutableArray<Diagnostic> found = await compilation.WithAnalyzers([new DroppedHandleAnalyzer()]).GetAnalyzerDiagnosticsAsync();
-        return [.. found.Select(warning => warning.Id)];
+        return await AnalyzerRunner.WarningsAsync(new DroppedHandleAnalyzer(), "user", program);
     }
 }

@@ -5,6 +5,7 @@ using Google.Protobuf;
 namespace Coordinator.Peers;
 
 /// <summary>A pending command and the task that its caller awaits.</summary>
+[RunsOnDedicatedThreads]
 internal sealed class AwaitableCommand : CommandTicket
 {
     private readonly TaskCompletionSource<CommandAnswer> _response = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -14,12 +15,14 @@ internal sealed class AwaitableCommand : CommandTicket
     public AwaitableCommand(Command command)
         : base(command, command.ToByteArray()) => AwaitsDecision = command is { AcquireLock: not null, RequestId: 0 };
 
+    [CompletesInCallerContext]
     public Task<CommandAnswer> Response => _response.Task.InCallerContext();
 
     /// <summary>
     /// A task that completes when the acquire request joins the lock's wait queue. Its result is the log index that
     /// identifies the queued request.
     /// </summary>
+    [CompletesInCallerContext]
     public Task<long> Queued => _queued.Task.InCallerContext();
 
     public void SubmitTo(ReplicaMachine replica)
@@ -53,27 +56,32 @@ internal sealed class AwaitableCommand : CommandTicket
 }
 
 /// <summary>A pending query and the task that its caller awaits.</summary>
+[RunsOnDedicatedThreads]
 internal sealed class AwaitableQuery(Query query) : QueryTicket(query)
 {
     private readonly TaskCompletionSource<QueryAnswer> _response = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    [CompletesInCallerContext]
     public Task<QueryAnswer> Response => _response.Task.InCallerContext();
 
     public void SetResponse(QueryAnswer response) => _response.TrySetResult(response);
 }
 
 /// <summary>A pending keep-alive and the task that its caller awaits.</summary>
+[RunsOnDedicatedThreads]
 internal sealed class AwaitableKeepAlive(SessionKeepAlive request) : KeepAliveTicket(request.SessionId, request.Identity)
 {
     private readonly TaskCompletionSource<KeepAliveAnswer> _response =
         new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    [CompletesInCallerContext]
     public Task<KeepAliveAnswer> Response => _response.Task.InCallerContext();
 
     public void SetResponse(KeepAliveAnswer response) => _response.TrySetResult(response);
 }
 
 /// <summary>A pending request for the next batch of watch events, and the task that its caller awaits.</summary>
+[RunsOnDedicatedThreads]
 internal sealed class AwaitableWatchRequest(Watch watch) : WatchTicket(watch)
 {
     private readonly TaskCompletionSource<WatchPage> _page = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -82,6 +90,7 @@ internal sealed class AwaitableWatchRequest(Watch watch) : WatchTicket(watch)
     /// A task that completes with the batch of watch events. The batch can be shared with other watches and must not be
     /// modified.
     /// </summary>
+    [CompletesInCallerContext]
     public Task<WatchPage> Page => _page.Task.InCallerContext();
 
     public void SetPage(WatchPage page) => _page.TrySetResult(page);

@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Peers.Threads;
 
 namespace Coordinator.Peers;
 
@@ -17,6 +18,7 @@ namespace Coordinator.Peers;
 /// How long to wait for a quorum to commit the outcome after the caller's wait has timed out.
 /// </param>
 /// <param name="stopping">Canceled when the gateway stops.</param>
+[RunsOnDedicatedThreads]
 internal sealed class GrantWaiter(
     int group, Func<Command, CancellationToken, Task<CommandAnswer>> propose, Action<Task> runInBackground,
     TimeSpan decisionTimeout, TimeProvider time, CancellationToken stopping)
@@ -59,7 +61,7 @@ internal sealed class GrantWaiter(
             TimeSpan left = TimeSpan.FromMicroseconds(waitUs) - time.GetElapsedTime(startedAt);
             try
             {
-                return await future.Response.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, time, abandoned);
+                return await future.Response.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, SingleThreadTimeProvider.For(time), abandoned);
             }
             catch (TimeoutException)
             {
@@ -82,7 +84,7 @@ internal sealed class GrantWaiter(
     {
         try
         {
-            await Task.WhenAny(future.Response, future.Queued).WaitAsync(decisionTimeout, time, abandoned);
+            await Task.WhenAny(future.Response, future.Queued).WaitAsync(decisionTimeout, SingleThreadTimeProvider.For(time), abandoned);
             return true;
         }
         catch (TimeoutException)
@@ -137,7 +139,7 @@ internal sealed class GrantWaiter(
                 return await DecidedAsync(acquire, future, response, abandoned);
             if (response.Result.Error == ErrorCode.Stopping)
                 return Undecided(response.Position);
-            await Task.Delay(CancelRetry, time, abandoned);
+            await SingleThreadTaskCombinators.Delay(CancelRetry, time, abandoned);
         }
     }
 
@@ -154,7 +156,7 @@ internal sealed class GrantWaiter(
     /// </summary>
     private async Task<CommandAnswer> EndWaitInTimeAsync(Command acquire, AwaitableCommand future, CancellationToken abandoned)
     {
-        using var timeout = new CancellationTokenSource(decisionTimeout, time);
+        using var timeout = new CancellationTokenSource(decisionTimeout, SingleThreadTimeProvider.For(time));
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, abandoned);
         try
         {
@@ -222,7 +224,7 @@ internal sealed class GrantWaiter(
         long entryIndex = future.Queued.IsCompletedSuccessfully ? await future.Queued : granted.Token;
         back.CancelWait = new CancelWait { EntryIndex = entryIndex, ReleaseIfGranted = true };
         while (!IsDecided((await propose(back, stopping)).Result.Error))
-            await Task.Delay(CancelRetry, time, stopping);
+            await SingleThreadTaskCombinators.Delay(CancelRetry, time, stopping);
     }
 
     /// <summary>

@@ -41,7 +41,7 @@ public partial class GroupGateway
                 if (!target.Peer.TryPost(future))
                     return Unsaved(FullCode, OverloadedText);
                 asked = future;
-                SaveOutcome outcome = await future.Outcome.WaitAsync(abandoned);
+                SaveOutcome outcome = await future.Outcome.InCallerContext().WaitAsync(abandoned);
                 if (outcome.State is not null)
                     return saved = new SavedGroup(ErrorCode.Ok, "", outcome.State, ReleaseSnapshotSlot);
                 if (!await ShouldRerouteAsync(target, outcome.Error, LocateReader, abandoned))

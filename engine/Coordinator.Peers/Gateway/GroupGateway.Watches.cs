@@ -70,7 +70,7 @@ public partial class GroupGateway
     /// <summary>Sends the watches that wait at a peer without a leader to a silo that still has one.</summary>
     private async Task MoveWatchesAsync()
     {
-        await Task.Delay(StaleReportTime, _time, _stopping.Token).WhenEnded();
+        await SingleThreadTaskCombinators.Delay(StaleReportTime, _time, _stopping.Token).WhenEnded();
         Volatile.Write(ref _isMovingWatches, false);
         if (!IsCutFromLeader)
             return;

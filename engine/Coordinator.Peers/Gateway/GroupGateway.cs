@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Peers;
-using Coordinator.Peers.Threads;
 using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;
@@ -14,6 +13,7 @@ namespace Coordinator.Grains;
 /// This type is thread-safe. Expected rejections are returned as error codes and are never thrown. Invariant: the
 /// gateway never retries a command that may have been proposed (safety rule 15).
 /// </remarks>
+[RunsOnDedicatedThreads]
 public partial class GroupGateway : IAsyncDisposable
 {
     private readonly int _group;
@@ -52,7 +52,7 @@ public partial class GroupGateway : IAsyncDisposable
         _sessions = new SessionEndListeners(group);
         _bursts = new RequestBurstLimiter(ReachLeaderAsync, RunInBackground, time);
         _forwarder = others is null ? null : new RequestForwarder(others, IsSuperseded, time);
-        _grants = new GrantWaiter(group, ExecuteUnqueuedAsync, RunInBackground, leaderTimeout * 2, SingleThreadTimeProvider.For(time), _stopping.Token);
+        _grants = new GrantWaiter(group, ExecuteUnqueuedAsync, RunInBackground, leaderTimeout * 2, time, _stopping.Token);
     }
 
     /// <summary>The group number.</summary>
@@ -167,7 +167,7 @@ public partial class GroupGateway : IAsyncDisposable
     {
         await _stopping.CancelInCallerContextAsync();
         LeadershipChanged();
-        await Task.WhenAll(_background.Keys);
+        await SingleThreadTaskCombinators.WhenAll(_background.Keys);
         GC.SuppressFinalize(this);
     }
 

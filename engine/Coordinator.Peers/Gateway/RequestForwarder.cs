@@ -11,6 +11,7 @@ namespace Coordinator.Peers;
 /// that callers can use the new leader.
 /// </remarks>
 /// <param name="isSuperseded">Returns true if the leader is known to have moved away from the given silo.</param>
+[RunsOnDedicatedThreads]
 internal sealed class RequestForwarder(RemoteSiloStatusCache others, Func<string, bool> isSuperseded, TimeProvider time)
 {
     /// <summary>
@@ -71,14 +72,14 @@ internal sealed class RequestForwarder(RemoteSiloStatusCache others, Func<string
         // Probe the silo with an empty request. Every server version rejects an empty request immediately, and the
         // rejection shows that the silo is responsive.
         Task<ForwardedAnswer> response = others.RequestAsync(silo, new ForwardedRequest(), sent.Unresponsive.Token);
-        await Task.WhenAny(response, Task.Delay(MaxResponse, time));
+        await SingleThreadTaskCombinators.WhenAny(response, SingleThreadTaskCombinators.Delay(MaxResponse, time));
         if (!response.IsCompleted)
         {
             _sent.TryRemove(new KeyValuePair<string, PendingSiloRequests>(silo, sent));
-            await sent.Unresponsive.CancelAsync();
+            await sent.Unresponsive.CancelInCallerContextAsync();
             return;
         }
-        await Task.Delay(ProbeInterval, time);
+        await SingleThreadTaskCombinators.Delay(ProbeInterval, time);
         Volatile.Write(ref sent.IsChecked, false);
     }
 

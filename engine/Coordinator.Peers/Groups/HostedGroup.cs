@@ -17,6 +17,7 @@ namespace Coordinator.Peers;
 /// <remarks>
 /// Invariant: every change to the local view of the group is counted and reported to <see cref="HostedGroups"/>.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class HostedGroup : IGatewayHost, IAsyncDisposable
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);

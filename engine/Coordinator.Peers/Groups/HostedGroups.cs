@@ -8,6 +8,7 @@ namespace Coordinator.Peers;
 /// <remarks>
 /// Invariant: a single loop does the periodic work for all groups, and an unchanged group causes no work.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : IAsyncDisposable
 {
     private static readonly TimeSpan ReconcileInterval = TimeSpan.FromMilliseconds(500);

@@ -10,6 +10,7 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers;
 
 /// <summary>Activates a peer by taking ownership of its rows in the database. All hosts use the same steps.</summary>
+[RunsOnDedicatedThreads]
 internal static class PeerActivator
 {
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(250);

@@ -16,6 +16,7 @@ namespace Coordinator.Peers;
 /// posts a result to the inbox, even if that result stops the peer. Operations other than writes and epoch reads leave
 /// the peers' threads first, because they can open a connection, which calls application code.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class PeerStorageWorker(
     PeerKey key, PeerDatabase database, IDurabilityMarker? marker, string owner, Action<PeerLoopInput> post, TimeProvider time,
     ILogger log, Action<PeerWrite>? committed = null)
@@ -25,7 +26,7 @@ internal sealed class PeerStorageWorker(
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly TimeProvider _time = SingleThreadTimeProvider.For(time);
-    private readonly RunningPeerVerifier _verifier = new(key, database, marker, SingleThreadTimeProvider.For(time), log);
+    private readonly RunningPeerVerifier _verifier = new(key, database, marker, time, log);
     private volatile bool _hasEpochReadFailed;
     private Task _write = Task.CompletedTask;
     private Task _epochRead = Task.CompletedTask;
@@ -171,7 +172,7 @@ internal sealed class PeerStorageWorker(
     {
         // The replica retries a failed epoch read immediately, and the read fails immediately if the database did not
         // pass its health check. The delay prevents a busy loop.
-        await Task.Delay(MinRetry, _time, _stopping.Token).WhenEnded();
+        await SingleThreadTaskCombinators.Delay(MinRetry, _time, _stopping.Token).WhenEnded();
         post(new PeerLoopInput.EpochRead(epoch, Available: false, Stored: null));
     }
 
@@ -226,7 +227,7 @@ internal sealed class PeerStorageWorker(
             catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
             {
                 PeerHostLogMessages.WitnessNotWritten(log, key.ToString(), problem);
-                await Task.Delay(backoff.NextDelay(), _time, _stopping.Token).WhenEnded();
+                await SingleThreadTaskCombinators.Delay(backoff.NextDelay(), _time, _stopping.Token).WhenEnded();
             }
         }
     }
@@ -243,7 +244,7 @@ internal sealed class PeerStorageWorker(
     {
         EpochReading? reading;
         while ((reading = await database.ReadEpochAsync(key)) is null)
-            await Task.Delay(MinRetry, _time, _stopping.Token);
+            await SingleThreadTaskCombinators.Delay(MinRetry, _time, _stopping.Token);
         return reading.EpochOf(key) switch
         {
             null => Missing(),
@@ -273,7 +274,7 @@ internal sealed class PeerStorageWorker(
                     return;
                 }
                 PeerHostLogMessages.ReactivationWaits(log, key.ToString(), reason.Message);
-                await Task.Delay(DatabaseConnectionPool.GetRetryDelay(reason, backoff), _time, _stopping.Token);
+                await SingleThreadTaskCombinators.Delay(DatabaseConnectionPool.GetRetryDelay(reason, backoff), _time, _stopping.Token);
             }
             catch (OperationCanceledException)
             {

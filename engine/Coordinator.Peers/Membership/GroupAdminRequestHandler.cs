@@ -13,6 +13,7 @@ namespace Coordinator.Peers;
 /// Invariant: every change that has started can be resumed from stored state. The <see cref="MembershipReconciler"/>
 /// completes the addition of peers.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider time, ILogger log) : IAsyncDisposable
 {
     /// <summary>
@@ -130,7 +131,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
         {
             if (time.GetElapsedTime(startedAt) >= NewsTimeout)
                 return Rejected(ErrorCode.MemberNotUpgraded, why);
-            await Task.Delay(NewsInterval, time, cancellationToken);
+            await SingleThreadTaskCombinators.Delay(NewsInterval, time, cancellationToken);
         }
         CommandAnswer response = await group.Gateway.ForDedicatedThread.ExecuteAsync(
             new Command { Caller = group.Host.Caller, RaiseFeatureLevel = new RaiseFeatureLevel { Level = level } }, cancellationToken);

@@ -20,6 +20,7 @@ namespace Coordinator.Peers;
 /// <para>Invariants: a peer ID is never reused for different storage. Rows are deleted only after their peer has left
 /// permanently.</para>
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class MembershipReconciler : IAsyncDisposable
 {
     private readonly HostedGroup _group;

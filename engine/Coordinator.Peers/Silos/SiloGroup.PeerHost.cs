@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
+using Coordinator.Peers.Threads;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
@@ -94,7 +95,7 @@ public sealed partial class SiloGroup
             Purpose = purpose,
         };
         // Use a timeout, because all other membership changes of the group are blocked until this request completes.
-        using var limit = new CancellationTokenSource(Options.LeaderTimeout, _time);
+        using var limit = new CancellationTokenSource(Options.LeaderTimeout, SingleThreadTimeProvider.For(_time));
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
         ForwardedAnswer response;
         try

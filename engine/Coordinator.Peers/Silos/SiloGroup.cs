@@ -19,6 +19,7 @@ namespace Coordinator.Grains;
 /// silo requested the peer's creation (safety rule 27).
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
+[RunsOnDedicatedThreads]
 public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
 {
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(5);
@@ -84,7 +85,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
             restart = _restart;
         await restart;
         await Hosted.DisposeAsync();
-        await Task.WhenAll(_peers.Values.Select(peer => peer.DisposeAsync().AsTask()));
+        await SingleThreadTaskCombinators.WhenAll(_peers.Values.Select(peer => peer.DisposeAsync().AsTask()));
     }
 
     /// <summary>
@@ -159,7 +160,9 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         {
             Task previous = _restart;
             if (!_stopping.IsCancellationRequested)
+#pragma warning disable COORD101 // Only a server reaches this line, and it owns its thread pool.
                 _restart = Task.Run(() => RestartPeersAsync(previous));
+#pragma warning restore COORD101
         }
     }
 
@@ -172,7 +175,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         {
             try
             {
-                await Task.WhenAll(_peers.Values.Select(StopPeerAsync));
+                await SingleThreadTaskCombinators.WhenAll(_peers.Values.Select(StopPeerAsync));
                 IEnumerable<StoredPeer> stored = (await Storage.ReadClusterAsync(_stopping.Token))?.Peers.Where(peer => peer.Key.Group == Group) ?? [];
                 await RunStoredAsync(stored, await Storage.ReadAdditionsAsync(Group, _stopping.Token), _stopping.Token);
                 Hosted.BeginElection();
@@ -182,7 +185,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
             {
                 if (!_stopping.IsCancellationRequested)
                     PeerHostLogMessages.GroupNotRestarted(_log, Group, e.Message);
-                await Task.Delay(RestartDelay, _time, _stopping.Token).WhenEnded();
+                await SingleThreadTaskCombinators.Delay(RestartDelay, _time, _stopping.Token).WhenEnded();
             }
         }
     }

@@ -70,7 +70,7 @@ public sealed partial class SiloGroups
         while (others.Ids.Count(others.IsUp) < needed)
         {
             Hosted.Notice($"Waiting for connections to {needed} of the {others.Ids.Count} other servers.");
-            await Task.Delay(PollInterval, _time, cancellationToken);
+            await SingleThreadTaskCombinators.Delay(PollInterval, _time, cancellationToken);
         }
         foreach (SiloGroup group in Groups)
             group.Gateway.Notice = peers.Any(peer => peer.Key.Group == group.Group) ? null : "No peer of the group is running on this server.";
@@ -150,7 +150,7 @@ public sealed partial class SiloGroups
     {
         IsHandingOver = true;
         _publisher!.PublishNow();
-        await Task.WhenAll(Groups.Select(group => group.Hosted.TransferLeaderAsync(Options.HandOverTimeout)));
+        await SingleThreadTaskCombinators.WhenAll(Groups.Select(group => group.Hosted.TransferLeaderAsync(Options.HandOverTimeout)));
     }
 
     /// <summary>Publishes this silo's report to the other silos.</summary>
@@ -177,7 +177,7 @@ public sealed partial class SiloGroups
         while (!work.IsCompleted)
         {
             Hosted.Notice(Bootstrap!.Waiting.Length > 0 ? Bootstrap.Waiting : null);
-            await Task.WhenAny(work, Task.Delay(PollInterval, _time));
+            await SingleThreadTaskCombinators.WhenAny(work, SingleThreadTaskCombinators.Delay(PollInterval, _time));
         }
         return await work;
     }

@@ -15,6 +15,7 @@ namespace Coordinator.Grains;
 /// groups were bootstrapped or none was (safety rule 1).
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
+[RunsOnDedicatedThreads]
 public sealed partial class SiloGroups : IAsyncDisposable
 {
     /// <summary>
@@ -145,11 +146,11 @@ public sealed partial class SiloGroups : IAsyncDisposable
         // Only the embedded host writes the current time to the replicated log here. A cluster silo already wrote the
         // time before it transferred leadership.
         if (_transport is null)
-            await Task.WhenAll(Groups.Select(group => group.Hosted.RecordTimeAsync(Options.HandOverTimeout)));
+            await SingleThreadTaskCombinators.WhenAll(Groups.Select(group => group.Hosted.RecordTimeAsync(Options.HandOverTimeout)));
         await Hosted.DisposeAsync();
         if (_publisher is not null)
             await _publisher.DisposeAsync();
-        await Task.WhenAll(Groups.Select(group => group.DisposeAsync().AsTask()));
+        await SingleThreadTaskCombinators.WhenAll(Groups.Select(group => group.DisposeAsync().AsTask()));
         await Storage.DisposeAsync();
     }
 

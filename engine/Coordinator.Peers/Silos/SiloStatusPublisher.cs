@@ -9,6 +9,7 @@ namespace Coordinator.Peers;
 /// work.
 /// </summary>
 /// <remarks>Invariant: a message is never modified after it was sent.</remarks>
+[RunsOnDedicatedThreads]
 internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> send, TimeProvider time) : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
@@ -49,7 +50,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
                 // Wait for the change first, so that a rare change needs no timer.
                 await _changed.WaitAsync(_stopping.Token);
                 if (Interval - time.GetElapsedTime(publishedAt) is { Ticks: > 0 } left)
-                    await Task.Delay(left, time, _stopping.Token);
+                    await SingleThreadTaskCombinators.Delay(left, time, _stopping.Token);
                 _stopping.Token.ThrowIfCancellationRequested();
             }
         }

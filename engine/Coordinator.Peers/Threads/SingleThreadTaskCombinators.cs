@@ -15,12 +15,14 @@ internal static class SingleThreadTaskCombinators
     /// <summary>The scheduler of the caller's context, or else that of the thread pool.</summary>
     public static TaskScheduler Scheduler => IsDedicated ? TaskScheduler.FromCurrentSynchronizationContext() : TaskScheduler.Default;
 
-    public static bool IsDedicated => SynchronizationContext.Current is SingleThreadContext;
+    private static bool IsDedicated => SynchronizationContext.Current is SingleThreadContext;
 
     /// <summary>Returns a task that completes in the caller's context. Use it for tasks that complete soon.</summary>
+    [CompletesInCallerContext]
     public static Task<T> InCallerContext<T>(this Task<T> task) => !IsDedicated || task.IsCompleted ? task : AwaitAsync(task);
 
     /// <inheritdoc cref="InCallerContext{T}"/>
+    [CompletesInCallerContext]
     public static Task InCallerContext(this Task task) => !IsDedicated || task.IsCompleted ? task : AwaitAsync(task);
 
     /// <summary>Waits for a task and ignores its outcome.</summary>
@@ -35,6 +37,10 @@ internal static class SingleThreadTaskCombinators
         source.Cancel();
         return Task.CompletedTask;
     }
+
+    /// <summary>Waits for a time, with a timer that fires in the caller's context.</summary>
+    public static Task Delay(TimeSpan delay, TimeProvider time, CancellationToken cancellationToken = default) =>
+        Task.Delay(delay, SingleThreadTimeProvider.For(time), cancellationToken);
 
     /// <summary>Waits for all tasks.</summary>
     public static Task WhenAll(params IEnumerable<Task> tasks) => Task.WhenAll(tasks.Select(task => task.InCallerContext()));

@@ -16,6 +16,7 @@ namespace Coordinator.Peers.Storage;
 /// <para>A compact pool does not need the thread pool. Its connections block, one thread runs its shared commands, and
 /// a second thread runs its background work.</para>
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class DatabaseConnectionPool : IAsyncDisposable
 {
     /// <summary>
@@ -176,7 +177,9 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     public PostgresNotice? TakeWarning() => Interlocked.Exchange(ref _warning, null);
 
     /// <summary>Starts work that uses this pool and follows the rules of a <see cref="SingleThreadContext"/>.</summary>
+#pragma warning disable COORD101 // Only a pool without dedicated threads uses the thread pool.
     public Task RunInBackground(Func<Task> work) => _background?.RunAsync(work) ?? Task.Run(work);
+#pragma warning restore COORD101
 
     /// <summary>Opens a connection. A compact pool blocks the calling thread.</summary>
     public Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken) =>

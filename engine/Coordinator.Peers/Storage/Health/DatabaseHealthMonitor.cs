@@ -10,6 +10,7 @@ namespace Coordinator.Peers.Storage;
 /// <remarks>
 /// Invariant: after a check rejects the server, no connection is handed out until a later check accepts it.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class DatabaseHealthMonitor : IAsyncDisposable
 {
     /// <summary>The health check interval while PostgreSQL is unavailable or cannot commit.</summary>

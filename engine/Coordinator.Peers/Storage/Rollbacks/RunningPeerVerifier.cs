@@ -1,4 +1,5 @@
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -13,6 +14,7 @@ namespace Coordinator.Peers.Storage;
 /// Invariant: only a peer that has passed its startup check verifies anything. The caller runs the asynchronous methods
 /// in sequence with its own marker writes.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class RunningPeerVerifier(PeerKey key, PeerDatabase database, IDurabilityMarker? marker, TimeProvider time, ILogger log)
 {
     /// <summary>How long an unresponsive database can delay the next marker write or the peer's shutdown.</summary>
@@ -45,7 +47,7 @@ internal sealed class RunningPeerVerifier(PeerKey key, PeerDatabase database, ID
         _recorded = null;
         DatabaseMoment? identity;
         while ((identity = await ReadIdentityAsync(cancellationToken)) is null)
-            await Task.Delay(RetryDelay, time, cancellationToken);
+            await SingleThreadTaskCombinators.Delay(RetryDelay, time, cancellationToken);
         return PeerEvidenceReader.ChangeBetween(recorded.Moment, identity.Value) == StorageChange.Timeline;
     }
 
@@ -55,7 +57,7 @@ internal sealed class RunningPeerVerifier(PeerKey key, PeerDatabase database, ID
     {
         if (marker is null || _recorded is not { } recorded || database.Outage.Description is not null)
             return null;
-        using CancellationTokenSource timeout = new(ReadTimeout, time);
+        using CancellationTokenSource timeout = new(ReadTimeout, SingleThreadTimeProvider.For(time));
         try
         {
             // After a change, the final call writes the marker again, because pg_repack might reach its table later.

@@ -9,6 +9,7 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>Obtains the <see cref="StorageVerdictPolicy"/>'s verdict on a starting peer, and carries it out.</summary>
+[RunsOnDedicatedThreads]
 internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptions options, TimeProvider time, ILogger log)
 {
     private const string Copied = "The database is a logical copy: it was restored from a dump, replicated logically or created from a template.";

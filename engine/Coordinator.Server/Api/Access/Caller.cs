@@ -12,6 +12,7 @@ namespace Coordinator.Server.Access;
 /// <param name="isStillGood">
 /// Revalidates the credential. Null if the credential never expires or the caller is anonymous.
 /// </param>
+[RunsOnDedicatedThreads]
 internal sealed class Caller(Identity identity, Func<CancellationToken, Task<bool>>? isStillGood = null)
 {
     /// <summary>The interval at which the access token of an open connection is revalidated.</summary>
@@ -75,7 +76,7 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
         try
         {
             do
-                await Task.Delay(PollInterval, time, ended);
+                await SingleThreadTaskCombinators.Delay(PollInterval, time, ended);
             while (await IsStillValidAsync(ended));
         }
         catch (OperationCanceledException) when (ended.IsCancellationRequested)

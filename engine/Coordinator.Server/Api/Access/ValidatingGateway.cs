@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
+using Coordinator.Peers;
 using Coordinator.Server.Http;
 using Coordinator.Server.Rollouts;
 using Coordinator.Server.Telemetry;
@@ -24,6 +25,7 @@ namespace Coordinator.Server.Access;
 /// </param>
 /// <param name="quota">The request rate limit, or null for no limit.</param>
 /// <param name="watches">The limit on open watches, or null for no limit.</param>
+[RunsOnDedicatedThreads]
 internal sealed class ValidatingGateway(
     IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRejectionTracker? rejections = null,
     RequestRateLimiter? quota = null,

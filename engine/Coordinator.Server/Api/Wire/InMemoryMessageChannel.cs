@@ -1,5 +1,6 @@
 using System.Net.WebSockets;
 using Coordinator.Client.Connection;
+using Coordinator.Peers;
 
 namespace Coordinator.Server.Wire;
 
@@ -8,6 +9,7 @@ namespace Coordinator.Server.Wire;
 /// Invariants: messages that were sent before the channel ended are still received. Each end completes the other end's
 /// tasks directly, so a thread that blocks on them does not need the thread pool.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class InMemoryMessageChannel : IMessageChannel
 {
     /// <summary>The number of unread messages beyond which a sender waits.</summary>

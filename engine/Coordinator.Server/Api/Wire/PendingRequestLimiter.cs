@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 
@@ -9,6 +10,7 @@ namespace Coordinator.Server.Wire;
 /// that exceed a limit or arrive while the silo is stopping. Long-running requests have separate limits. For example,
 /// requests that wait for a lock cannot block the request that releases the lock.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class PendingRequestLimiter(HttpInterfaceOptions options)
 {
     public const string Stopping = "This server is stopping.";

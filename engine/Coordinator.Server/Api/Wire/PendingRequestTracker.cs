@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Coordinator.Peers;
 
 namespace Coordinator.Server.Wire;
 
@@ -6,6 +7,7 @@ namespace Coordinator.Server.Wire;
 /// Tracks the pending requests of one client connection. No two pending requests have the same correlation id.
 /// <see cref="WhenEmpty"/> completes only after the last request is done.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class PendingRequestTracker
 {
     private readonly ConcurrentDictionary<long, PendingRequest> _open = new();

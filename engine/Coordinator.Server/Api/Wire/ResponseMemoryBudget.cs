@@ -7,6 +7,7 @@ namespace Coordinator.Server.Wire;
 /// the client has read earlier responses. Requests that need memory from this budget are served in FIFO order. The
 /// budget is never exceeded, except by a single response that is larger than the whole budget.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class ResponseMemoryBudget(long maxBytes)
 {
     private readonly Lock _lock = new();

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Replica;
 using Coordinator.Server.Access;
 using Google.Protobuf;
@@ -15,6 +16,7 @@ namespace Coordinator.Server.Wire;
 /// wait for each other. If a watcher's send queue is full, the watcher leaves the shared query, sends the batch on its
 /// own and then rejoins. This type is thread-safe.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class WatchMultiplexer(ValidatingGateway gateway)
 {
     /// <summary>

@@ -2,6 +2,8 @@ using System.Net.WebSockets;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
+using Coordinator.Peers;
+using Coordinator.Peers.Threads;
 using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 
@@ -18,6 +20,7 @@ internal sealed record WireServerContext(
 /// One client's connection, from its first message until it closes. No request, watch or buffer remains after
 /// <see cref="RunAsync"/> completes.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class WireConnection : IDisposable
 {
     // ResponseGrace is how long a stopping silo waits for pending responses to be sent. CloseGrace is how long the silo
@@ -59,7 +62,7 @@ internal sealed class WireConnection : IDisposable
         Task outdated = _caller.WhenOutdatedAsync(_settings.Time, ended.Token);
         try
         {
-            Task first = await Task.WhenAny(reading, stop.Task, outdated);
+            Task first = await SingleThreadTaskCombinators.WhenAny(reading, stop.Task, outdated);
             if (first != reading)
                 await SayGoodbyeAsync(reading, first == outdated ? Caller.Ended : "The server is stopping.");
             else if (await reading is { } error)
@@ -90,7 +93,7 @@ internal sealed class WireConnection : IDisposable
 
     private async Task<FramingError?> ReadAllAsync()
     {
-        using CancellationTokenSource hello = new(_settings.Options.PingTimeout, _settings.Time);
+        using CancellationTokenSource hello = new(_settings.Options.PingTimeout, SingleThreadTimeProvider.For(_settings.Time));
         List<ClientFrame> frames = [];
         bool greeted = false;
         try
@@ -153,10 +156,10 @@ internal sealed class WireConnection : IDisposable
         // A client leaves when it reads the goodbye, and a resent transaction does not return the results of its steps
         // again (safety rule 14). Therefore, respond to the open transactions first.
         if (_requests.StopAsync() is { IsCompleted: false } transactions)
-            await Task.WhenAny(transactions, reading, Task.Delay(ResponseGrace, _settings.Time));
+            await SingleThreadTaskCombinators.WhenAny(transactions, reading, SingleThreadTaskCombinators.Delay(ResponseGrace, _settings.Time));
         _outbox.Send(new ServerFrame { Goodbye = new Goodbye { Reason = reason } });
         _requests.EndWatches();
-        await Task.WhenAny(reading, Task.Delay(ResponseGrace, _settings.Time));
+        await SingleThreadTaskCombinators.WhenAny(reading, SingleThreadTaskCombinators.Delay(ResponseGrace, _settings.Time));
     }
 
     /// <summary>
@@ -166,14 +169,14 @@ internal sealed class WireConnection : IDisposable
     private async Task CloseAsync(Task sending, Task<FramingError?> reading)
     {
         _outbox.Complete();
-        using CancellationTokenSource deadline = new(CloseGrace, _settings.Time);
+        using CancellationTokenSource deadline = new(CloseGrace, SingleThreadTimeProvider.For(_settings.Time));
         try
         {
-            await sending.WaitAsync(deadline.Token);
+            await sending.InCallerContext().WaitAsync(deadline.Token);
             FramingError? error = reading.IsCompleted ? await reading : null;
             await _channel.CloseAsync(CloseStatusOf(error, !reading.IsCompleted), deadline.Token);
             if (!reading.IsCompleted)
-                await reading.WaitAsync(deadline.Token);
+                await reading.InCallerContext().WaitAsync(deadline.Token);
             else if (error is not null)
                 await _reader.DiscardAsync(deadline.Token);
         }

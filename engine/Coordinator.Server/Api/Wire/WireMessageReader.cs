@@ -1,6 +1,7 @@
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
+using Coordinator.Peers;
 
 namespace Coordinator.Server.Wire;
 
@@ -8,6 +9,7 @@ namespace Coordinator.Server.Wire;
 /// Reads a connection's messages one at a time into a single buffer. The reader never buffers more than the message
 /// size limit, and it stops reading after an error.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class WireMessageReader(IMessageChannel channel)
 {
     private readonly byte[] _message = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);

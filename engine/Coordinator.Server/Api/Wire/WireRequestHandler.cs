@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
+using Coordinator.Peers;
 using Coordinator.Server.Access;
 using Coordinator.Server.Telemetry;
 using Coordinator.Silo.Http;
@@ -12,6 +13,7 @@ namespace Coordinator.Server.Wire;
 /// Each request gets one response unless the client abandons it. A watch gets a series of event batches instead. A
 /// request beyond the limit on pending requests gets an error response and is never executed.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class WireRequestHandler(
     ValidatingGateway gateway, WatchMultiplexer shared, WireSendQueue outbox, SessionEndSubscriptions watches, HttpInterfaceOptions options,
     Caller caller)
@@ -113,7 +115,9 @@ internal sealed class WireRequestHandler(
             if (gateway.QueueEarly(frame, caller, request.Token) is { } turn)
             {
                 // A client that disconnects abandons up to thousands of queued requests, so avoid the exceptions.
+#pragma warning disable COORD101 // The gateway of a dedicated thread never queues a request.
                 await turn.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+#pragma warning restore COORD101
                 if (turn.IsCanceled)
                 {
                     Discard(request);

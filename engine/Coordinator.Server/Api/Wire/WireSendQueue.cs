@@ -18,6 +18,7 @@ namespace Coordinator.Server.Wire;
 /// never exceed the configured limit. If a client stops reading, its connection is aborted and other clients are not
 /// affected.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class WireSendQueue(IMessageChannel channel, HttpInterfaceOptions options) : IDisposable
 {
     /// <summary>

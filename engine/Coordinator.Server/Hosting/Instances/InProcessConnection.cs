@@ -1,6 +1,7 @@
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Peers.Threads;
 using Coordinator.Server.Access;
 using Coordinator.Server.Wire;
@@ -12,6 +13,7 @@ namespace Coordinator.Server.Instances;
 /// An in-memory connection between the application's client and the silo in the same process. A dedicated thread serves
 /// it, so the primary instance keeps its own locks while the application blocks the thread pool.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal static class InProcessConnection
 {
     /// <summary>Opens a connection.</summary>

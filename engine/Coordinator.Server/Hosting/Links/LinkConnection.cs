@@ -16,6 +16,7 @@ namespace Coordinator.Server.Links;
 /// <see cref="RunAsync"/> completes, the connection's resources are released and it delivers no more messages.
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "A CancellationTokenSource needs no disposal unless its wait handle is used.")]
+[RunsOnDedicatedThreads]
 internal sealed class LinkConnection
 {
     private const int ChecksPerPing = 2;
@@ -82,7 +83,7 @@ internal sealed class LinkConnection
     {
         TaskCompletionSource responded = new(TaskCreationOptions.RunContinuationsAsynchronously);
         long number = _outbox.Ping(ping => _asked[ping] = responded);
-        Task first = await Task.WhenAny(responded.Task, _ended.Task, Task.Delay(timeout, _context.Time));
+        Task first = await SingleThreadTaskCombinators.WhenAny(responded.Task, _ended.Task, SingleThreadTaskCombinators.Delay(timeout, _context.Time));
         _asked.TryRemove(number, out _);
         return first == responded.Task;
     }

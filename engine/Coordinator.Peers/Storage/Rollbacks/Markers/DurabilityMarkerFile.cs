@@ -16,6 +16,7 @@ namespace Coordinator.Peers.Storage;
 /// of data loss is never overwritten. These guarantees are needed because silos on one machine can share the directory,
 /// and a silo might still write the marker after it has lost ownership of the peer.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class DurabilityMarkerFile : IDurabilityMarker
 {
     private const string Heading = "Coordinator witness 1";

@@ -18,6 +18,7 @@ namespace Coordinator.Peers.Storage;
 /// <see cref="SinglePeerDurabilityMarker"/> is the exception to this rule. Writes are batched, so a silo uses at most
 /// two connections regardless of how many peers it hosts. During an outage, the queue holds one change for each row.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class DurabilityMarkerTable : IAsyncDisposable
 {
     /// <summary>The maximum number of rows per statement.</summary>
@@ -127,10 +128,10 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     /// </summary>
     /// <returns>The storage position that the row now contains.</returns>
     public Task<StorageMark> WriteAsync(PeerKey key, StorageWitness marker, CancellationToken cancellationToken) =>
-        QueueAsync(key, marker.Mark.StorageId, marker).WaitAsync(cancellationToken);
+        QueueAsync(key, marker.Mark.StorageId, marker).InCallerContext().WaitAsync(cancellationToken);
 
     public Task DeleteAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
-        QueueAsync(key, storageId, marker: null).WaitAsync(cancellationToken);
+        QueueAsync(key, storageId, marker: null).InCallerContext().WaitAsync(cancellationToken);
 
     /// <summary>Queues a change of a row, which is retried until it commits or the table is disposed.</summary>
     /// <param name="marker">The marker to write, or <see langword="null"/> to delete the row.</param>
@@ -179,7 +180,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
                 // and keep the loop running. The peers that requested those writes will stop.
                 gathered.ForEach(change => change.Completion.SetException(e));
             }
-            await Task.Delay(Pause, _time, _stopping.Token);
+            await SingleThreadTaskCombinators.Delay(Pause, _time, _stopping.Token);
         }
     }
 
@@ -311,7 +312,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
                 bool isOutage = LogsOutages ? _connections.Outage.Report(_log, e) : DatabaseOutageTracker.IsOutage(e);
                 if (!isOutage && Interlocked.Exchange(ref _loggedProblem, e.Message) != e.Message)
                     DurabilityMarkerLogMessages.WitnessWaits(_log, $"{_connections.Outage.Name}: {e.Message}");
-                await Task.Delay(DatabaseConnectionPool.GetRetryDelay(e, backoff), _time, cancellationToken);
+                await SingleThreadTaskCombinators.Delay(DatabaseConnectionPool.GetRetryDelay(e, backoff), _time, cancellationToken);
             }
         }
     }

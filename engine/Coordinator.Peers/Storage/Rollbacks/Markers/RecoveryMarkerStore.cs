@@ -18,6 +18,7 @@ internal sealed record RecoveryMarker(Guid ClusterId, Guid StorageId, long Epoch
 /// therefore predates the recovery. A corrupt or unwritable file is skipped with a warning. Only an application also
 /// skips an inaccessible one, as it does for its durability marker.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class RecoveryMarkerStore(PeerDatabase database, WitnessOptions options, ILogger log)
 {
     /// <summary>A recovery sets the epoch to the time in microseconds, which activations alone never reach.</summary>

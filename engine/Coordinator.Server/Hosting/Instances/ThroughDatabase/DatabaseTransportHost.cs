@@ -17,6 +17,7 @@ namespace Coordinator.Server.Instances;
 /// The host of an application instance that communicates with other instances only through the database. It passes the
 /// <see cref="PrimaryInstanceRow"/> to the <see cref="InstanceLifecycle"/>, and performs the requested steps.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class DatabaseTransportHost : SiloHost
 {
     private readonly InstanceDatabase _database;
@@ -41,7 +42,7 @@ internal sealed class DatabaseTransportHost : SiloHost
         _router = new InstanceRequestRouter(options, e => _failed.TrySetException(e), loggers);
         _heartbeats = new PrimaryHeartbeatMonitor(heartbeatTimeout, () => _router.Peers is { IsSuspended: true });
         _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
-        _draining = _stopped.WaitAsync(lifecycle.Draining);
+        _draining = _stopped.InCallerContext().WaitAsync(lifecycle.Draining);
         lifecycle.Apply((machine, now) => machine.OnHostStarted(now));
         _running = SingleThreadContext.RunAsync("Coordinator instance", RunAsync);
     }
@@ -65,7 +66,7 @@ internal sealed class DatabaseTransportHost : SiloHost
 
     public override async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
+        await _stopping.CancelInCallerContextAsync();
         await _running;
         await _router.DisposeAsync();
         _stopping.Dispose();

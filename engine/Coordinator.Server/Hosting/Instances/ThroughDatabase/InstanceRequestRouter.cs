@@ -16,6 +16,7 @@ namespace Coordinator.Server.Instances;
 /// the primary instance. It also exchanges the instances' status over those links.
 /// </summary>
 /// <remarks>Invariant: the gateways outlast a change of the primary, so clients stay connected.</remarks>
+[RunsOnDedicatedThreads]
 internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
 {
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(5);
@@ -107,7 +108,7 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _bootstrapped.TrySetCanceled();
-        await Task.WhenAll(_gateways.Select(gateway => gateway.DisposeAsync().AsTask()));
+        await SingleThreadTaskCombinators.WhenAll(_gateways.Select(gateway => gateway.DisposeAsync().AsTask()));
     }
 
     /// <summary>Routes requests to this instance's own peers, and starts those peers unless they are running.</summary>
@@ -164,7 +165,7 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
         FollowerInstance[] askers = [.. _remoteInstances.Values];
         foreach (FollowerInstance asker in askers)
             asker.Link.Close();
-        await Task.WhenAll(askers.Select(asker => asker.Running));
+        await SingleThreadTaskCombinators.WhenAll(askers.Select(asker => asker.Running));
     }
 
     public async Task StopPeersAsync()

@@ -9,6 +9,7 @@ namespace Coordinator.Server.Instances;
 /// One end of a conversation, which is a logical connection between two instances through a
 /// <see cref="MessageTableTransport"/>. An empty message marks the end of the conversation.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class MessageTableSocket(MessageTableTransport table, Guid conversation, Guid other) : IMessageChannel
 {
     private readonly Channel<byte[]> _received = Channel.CreateUnbounded<byte[]>();

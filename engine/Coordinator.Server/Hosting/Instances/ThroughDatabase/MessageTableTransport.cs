@@ -18,6 +18,7 @@ namespace Coordinator.Server.Instances;
 /// might have been lost. All conversations then end, and this object becomes unusable. Notifications do not pass
 /// through a connection pooler, so the object then polls for messages.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class MessageTableTransport : IAsyncDisposable
 {
     private const int MaxBatch = 256;
@@ -216,7 +217,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
         foreach (MessageTableSocket socket in _open.Values)
             socket.Abort();
         await _shared.DisposeAsync();
-        await Task.WhenAll(loops).WhenEnded();
+        await SingleThreadTaskCombinators.WhenAll(loops).WhenEnded();
         while (_outgoing.Reader.TryRead(out Outgoing? unsent))
             unsent.Sent.SetCanceled();
         await first;

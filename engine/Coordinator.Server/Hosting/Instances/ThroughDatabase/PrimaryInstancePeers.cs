@@ -11,6 +11,7 @@ namespace Coordinator.Server.Instances;
 /// The Raft peers that this application instance runs while it is the primary instance. All peers run in this process,
 /// as in a single-server installation.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class PrimaryInstancePeers : IAsyncDisposable
 {
     private readonly SiloStatusPublisher _publisher;

@@ -9,6 +9,7 @@ namespace Coordinator.Server.Links;
 /// Processes the client requests that another silo has forwarded to this silo over one link. No request is in progress
 /// after <see cref="EndAsync"/> completes.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class IncomingForwardedRequestHandler(LinkOutbox outbox, SharedSiloLinkContext context, string silo)
 {
     // Responses up to this size are sent even if the send queue is full. This is safe because the number of pending
@@ -56,7 +57,7 @@ internal sealed class IncomingForwardedRequestHandler(LinkOutbox outbox, SharedS
     {
         foreach ((CancellationTokenSource abandoned, _) in _open.Values)
             Cancel(abandoned);
-        await Task.WhenAll(_open.Values.Select(open => open.Work.InCallerContext()));
+        await SingleThreadTaskCombinators.WhenAll(_open.Values.Select(open => open.Work));
     }
 
     private async Task WorkAsync(long id, ForwardedCall call, bool waits, TaskCompletionSource work)

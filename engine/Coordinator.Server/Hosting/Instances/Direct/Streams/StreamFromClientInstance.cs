@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Net.WebSockets;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Peers.Threads;
 
 namespace Coordinator.Server.Instances.Streams;
@@ -14,6 +15,7 @@ namespace Coordinator.Server.Instances.Streams;
 /// complete together therefore share a message. Both threads have the same synchronization context, so that a received
 /// message is processed on the reading thread.
 /// </remarks>
+[RunsOnDedicatedThreads]
 internal sealed class StreamFromClientInstance(Socket socket, Stream stream) : IMessageChannel
 {
     private readonly SingleThreadContext _reads = new();

@@ -1,0 +1,8 @@
+namespace Coordinator.Peers;
+
+/// <summary>
+/// Marks a type whose code can run in a <see cref="Threads.SingleThreadContext"/>. In such a type, the build rejects
+/// the task combinators and timers that depend on the thread pool.
+/// </summary>
+[AttributeUsage(AttributeTargets.Class)]
+internal sealed class RunsOnDedicatedThreadsAttribute : Attribute;
