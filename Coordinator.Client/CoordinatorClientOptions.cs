@@ -192,6 +192,9 @@ public sealed class CoordinatorClientOptions
     /// </summary>
     internal bool IsOverGrains { get; set; }
 
+    /// <summary>How long disposal tries to close the sessions, or null for the default.</summary>
+    internal TimeSpan? ShutdownTimeout { get; set; }
+
     /// <summary>
     /// The simulated environment in which a test runs the client, or <see langword="null"/> in production. A test that
     /// sets this property also sets <see cref="TimeProvider"/>.
@@ -292,6 +295,7 @@ public sealed class CoordinatorClientOptions
             IsWithinProcess = IsWithinProcess,
             LocalServer = LocalServer,
             IsOverGrains = IsOverGrains,
+            ShutdownTimeout = ShutdownTimeout,
             Platform = Platform,
             StartThread = StartThread,
             IsSingleSession = isSingleSession,

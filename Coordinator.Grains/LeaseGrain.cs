@@ -37,12 +37,10 @@ internal sealed class LeaseGrain(IGrainGateway gateway) : Grain, ILeaseGrain
 
     public Task<LeaseGrant?> TryAcquireAsync(LeaseRequest request) => ExecuteAsync(gateway, Name, request);
 
-    public async Task<bool> RenewAsync(LeaseGrant grant)
+    public Task<bool> RenewAsync(LeaseGrant grant)
     {
         ArgumentNullException.ThrowIfNull(grant);
-        Requests.CheckGrant(grant.Name);
-        Command renew = new() { RenewLease = new() { Name = Name, LeaseId = grant.FencingToken } };
-        return (await Requests.ExecuteAsync(renew, ErrorCode.LeaseNotFound)).Error == ErrorCode.Ok;
+        return Requests.RenewAsync(grant);
     }
 
     public Task ReleaseAsync(LeaseGrant grant)

@@ -25,13 +25,10 @@ internal sealed class LockGrain(IGrainGateway gateway) : Grain, ILockGrain
         return Task.Run(() => acquisition.RunAsync(cancellationToken), CancellationToken.None);
     }
 
-    public async Task<bool> RenewAsync(LockGrant grant)
+    public Task<bool> RenewAsync(LockGrant grant)
     {
         ArgumentNullException.ThrowIfNull(grant);
-        Requests.CheckGrant(grant.Name);
-        // A session outlives a forced release of its lock.
-        return await Requests.KeepAliveAsync(grant.SessionId) && await Requests.FindSessionAsync(grant.SessionId) is { } session
-            && session.Holdings.Any(held => held.Token == grant.FencingToken);
+        return Requests.RenewAsync(grant);
     }
 
     public Task ReleaseAsync(LockGrant grant)

@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Contracts;
 using Coordinator.Grains.Orleans;
-using Coordinator.Replica;
 using Google.Protobuf;
 using Orleans;
 using Orleans.Concurrency;
@@ -26,10 +25,10 @@ namespace Coordinator.Grains;
 [GrainDirectory(OrleansGroups.ProviderName)]
 [PeerPlacement]
 [SuppressMessage("Reliability", "CA1001", Justification = "The token source has no timer or wait handle.")]
-internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, ForwardedRequestTracker forwarded) : Grain, IRaftPeerGrain
+internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, PeerHandover handover) : Grain, IRaftPeerGrain
 {
-    private readonly MessageReassembler _parts = new();
     private readonly CancellationTokenSource _moving = new();
+    private CancellationTokenRegistration _siloStop;
     private OrleansRaftGroup? _group;
     private HostedPeer? _peer;
 
@@ -51,29 +50,28 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Forw
                 context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = to });
                 _moving.Cancel();
             });
+        // The peer can outlive this grain, whose pending calls would then block the silo's stop.
+        _siloStop = handover.Deactivating.UnsafeRegister(_ => _moving.Cancel(), null);
         _ = _peer.StopAfterAsync(context.Deactivated);
         return Task.CompletedTask;
     }
 
-    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
+    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
+    {
+        _siloStop.Unregister();
         // Safety does not depend on this wait for the peer to stop. The next activation increments the storage epoch,
         // and any later write from this activation then fails. The _peer field is null if the grain key was invalid.
-        _peer?.StopWithGrainAsync().WaitAsync(cancellationToken) ?? Task.CompletedTask;
+        return _peer?.StopWithGrainAsync().WaitAsync(cancellationToken) ?? Task.CompletedTask;
+    }
 
     public Task ReceiveMessageAsync(byte[] envelope)
     {
-        TryDeliver(envelope);
+        Peer.Receiver.TryDeliver(envelope);
         return Task.CompletedTask;
     }
 
-    public Task<bool> ReceiveSnapshotPartAsync(long sender, long number, int part, int parts, byte[] bytes)
-    {
-        if (!Peer.Runs)
-            return Task.FromResult(false);
-        if (_parts.Add(sender, number, part, parts, bytes) is { } whole)
-            return Task.FromResult(TryDeliver(whole));
-        return Task.FromResult(true);
-    }
+    public Task<bool> ReceiveSnapshotPartAsync(long sender, long number, int part, int parts, byte[] bytes) =>
+        Task.FromResult(Peer.Receiver.TryDeliverPart(sender, number, part, parts, bytes));
 
     public async Task<byte[]> ServeForwardedAsync(byte[] request, CancellationToken abandoned)
     {
@@ -82,13 +80,9 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Forw
         // completed. Stopping this peer is not enough, because another local peer may be serving the request. Such a
         // request can wait indefinitely, for example when a client is waiting to win an election.
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _moving.Token);
-        CancellationToken token = ended.Token;
         try
         {
-            // Run outside the grain's scheduler, because many requests can wait here concurrently.
-            ForwardedAnswer response = await forwarded.ServeAsync(
-                parsed.Number, () => Task.Run(() => _group!.Gateway.RespondToForwardedAsync(parsed, token), token));
-            return response.ToByteArray();
+            return (await _group!.ServeForwardedAsync(parsed, ended.Token)).ToByteArray();
         }
         catch (OperationCanceledException) when (_moving.IsCancellationRequested)
         {
@@ -107,21 +101,4 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Forw
             GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The peer has stopped."));
         return Task.CompletedTask;
     }
-
-    private bool TryDeliver(byte[] bytes)
-    {
-        if (EnvelopeCodec.Decode(bytes, out string? problem) is { } envelope
-            && (problem = WrongAddress(envelope)) is null)
-        {
-            return Peer.TryPost(envelope);
-        }
-
-        _group!.Dropped(Peer.Key, problem!);
-        return false;
-    }
-
-    private string? WrongAddress(Envelope envelope) =>
-        envelope.Group == Peer.Key.Group && envelope.To == Peer.Key.Peer
-            ? null
-            : $"The message is addressed to peer {envelope.Group}/{envelope.To.Value}.";
 }

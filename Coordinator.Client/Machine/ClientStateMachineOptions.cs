@@ -150,7 +150,10 @@ internal sealed record ClientStateMachineOptions
     /// <summary>
     /// The maximum time that a disposed client spends closing its sessions and releasing its leases in the cluster.
     /// </summary>
-    public TimeSpan MaxShutdown => Min(RequestTimeout, TimeSpan.FromSeconds(2));
+    public TimeSpan MaxShutdown => Min(RequestTimeout, ShutdownTimeout ?? TimeSpan.FromSeconds(2));
+
+    /// <summary>Replaces the default limit of <see cref="MaxShutdown"/>.</summary>
+    public TimeSpan? ShutdownTimeout { get; init; }
 
     /// <summary>
     /// The interval at which the client checks whether another client's writer is still waiting for a lock, while local

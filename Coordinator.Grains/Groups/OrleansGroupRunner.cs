@@ -15,7 +15,7 @@ namespace Coordinator.Grains;
 internal sealed class OrleansGroupRunner(
     OrleansRaftGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, DatabaseOwnership ownership, PeerDatabaseBootstrapper bootstrap,
     PeerStorage storage, PeerDatabases databases, DurabilityMarkerStores markers, PeerGrainClient peers, RemotePeerReports reports, PeerSupervisor supervisor,
-    PeerBalancer balancer, IGrainFactory grains, ILocalSiloDetails silo, ILogger log) : IAsyncDisposable
+    PeerBalancer balancer, PeerHandover handover, IGrainFactory grains, ILocalSiloDetails silo, ILogger log) : IAsyncDisposable
 {
     private readonly HostedGroups _hosted = groups.Hosted;
     private readonly CancellationTokenSource _stopping = new();
@@ -27,38 +27,12 @@ internal sealed class OrleansGroupRunner(
     /// </summary>
     public void Start() => _running = Task.Run(RunAsync);
 
-    /// <summary>
-    /// Transfers the leadership of all groups that this silo leads, and stops the local peers. Call this method while
-    /// the other silos are still reachable (safety rule 26).
-    /// </summary>
-    public async Task StopPeersAsync()
-    {
-        Task drained = peers.StopAsync();
-        foreach (OrleansRaftGroup group in groups)
-            group.PublishStopping();
-        await Task.WhenAll(groups.Select(group => group.StopPeersAsync()).Append(drained));
-        // Stop the peers again, because the grain calls that just completed may have activated more of them.
-        await Task.WhenAll(groups.Select(group => group.StopPeersAsync()));
-    }
-
-    /// <summary>
-    /// Keeps the local peers running until disposal, so that the last silo's grains can release their locks while they
-    /// are deactivated. Local peers communicate without grain calls.
-    /// </summary>
-    public Task KeepPeersAsync()
-    {
-        foreach (OrleansRaftGroup group in groups)
-            group.PeersOutliveGrains = true;
-        return peers.StopAsync();
-    }
-
     /// <summary>Stops the remaining local peers and then closes the databases.</summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return;
-        if (groups[0].PeersOutliveGrains)
-            await StopPeersAsync();
+        await handover.EndAsync();
         await _stopping.CancelAsync();
         await _running;
         cluster.Cancel();

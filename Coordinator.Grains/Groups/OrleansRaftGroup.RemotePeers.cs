@@ -33,11 +33,17 @@ internal sealed partial class OrleansRaftGroup
     public int FeatureLevel => Math.Max(Volatile.Read(ref _reportedLevel), Hosted.View().FeatureLevel);
 
     /// <summary>Returns whether another silo reports that it runs the peer.</summary>
-    public bool RunsElsewhere(PeerId peer)
+    public bool RunsElsewhere(PeerId peer) => FindRemote(peer) is not null;
+
+    public RemotePeer? FindRemote(PeerId peer)
     {
         lock (_publishing)
-            return _remotePeers.ContainsKey(peer);
+            return _remotePeers.GetValueOrDefault(peer);
     }
+
+    /// <summary>Serves another silo's request outside Orleans' scheduler, because many requests can wait.</summary>
+    public Task<ForwardedAnswer> ServeForwardedAsync(ForwardedRequest request, CancellationToken abandoned) =>
+        _forwarded.ServeAsync(request.Number, () => Task.Run(() => Gateway.RespondToForwardedAsync(request, abandoned), abandoned));
 
     /// <summary>Returns the silo on which the peer is active, or <see langword="null"/> if it is unknown.</summary>
     public SiloAddress? FindSilo(PeerId peer)
@@ -226,7 +232,7 @@ internal sealed partial class OrleansRaftGroup
     {
         PeerId peer = PeerAt(location);
         ForwardedAnswer response = await _forwarded.SendAsync(
-            request, FindSilo(peer), (numbered, ended) => _grains.GrainOf(new(Group, peer)).ServeForwardedAsync(numbered.ToByteArray(), ended), abandoned);
+            request, FindSilo(peer), (numbered, ended) => _grains.ForwardAsync(new(Group, peer), numbered.ToByteArray(), ended), abandoned);
         if (response.Failure is not null || response.Command?.Result?.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown)
             _pace.ResumeFastPolling();
         return response;

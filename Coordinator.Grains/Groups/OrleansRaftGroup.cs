@@ -82,7 +82,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
 
     public HostedPeer? FindHosted(PeerId peer) => _hostedPeers.GetValueOrDefault(peer);
 
-    /// <summary>Starts hosting a peer whose grain was activated on this silo.</summary>
+    /// <summary>Starts hosting a peer for its grain, or for the <see cref="PeerHandover"/>.</summary>
     public HostedPeer StartHosting(PeerKey key, Action<string> leave, Action<SiloAddress> move)
     {
         // An earlier activation of the peer may still be stopping. That is safe, because the new activation increments
@@ -94,7 +94,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
         return hosted;
     }
 
-    /// <summary>Whether the last silo is stopping. See <see cref="OrleansGroupRunner.KeepPeersAsync"/>.</summary>
+    /// <summary>Whether this stopping silo keeps its peers. See <see cref="PeerHandover"/>.</summary>
     public bool PeersOutliveGrains { get; set; }
 
     public void StopHosting(HostedPeer hosted)

@@ -89,6 +89,7 @@ internal static class OrleansGroupExtensions
         .AddSingleton(CreateWithGroupLogger<PeerGrainClient>)
         .AddSingleton(_ => new PeerActivationBackoff(TimeProvider.System))
         .AddSingleton<ForwardedRequestTracker>()
+        .AddSingleton<PeerHandover>()
         .AddSingleton<SiloPollScheduler>()
         .AddSingleton(services => new DrainSignal(services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? CancellationToken.None))
         .AddSingleton<LocalSiloCapabilityReporter>()
@@ -147,12 +148,12 @@ internal static class OrleansGroupExtensions
 /// starts the groups once the silo is a cluster member.
 /// </summary>
 /// <remarks>
-/// On shutdown, leadership is transferred first (safety rule 26). Orleans then deactivates all grains, including the
-/// peers. The groups are disposed last, when no grain can use them anymore.
+/// On shutdown, the <see cref="PeerHandover"/> decides how long the peers run. The groups are disposed last, when no
+/// grain can use them anymore.
 /// </remarks>
 internal sealed class OrleansGroupLifecycleParticipant(
     OrleansGroupRunner groups, IReadOnlyList<GroupGateway> gateways, OrleansGroupOptions options, OwnMembershipMonitor standing,
-    ISiloStatusOracle silos, IServiceProvider services, ILogger<OrleansGroups> log)
+    PeerHandover handover, IServiceProvider services, ILogger<OrleansGroups> log)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
@@ -165,13 +166,18 @@ internal sealed class OrleansGroupLifecycleParticipant(
             stopping => options.Membership is { HasMoved: true } store
                 ? store.OpenAsync(log, stopping)
                 : OrleansTables.InstallAsync(OrleansTables.SourceOf(services), stopping, log));
-        observer.Subscribe("Coordinator", ServiceLifecycleStage.Active, Start, _ => StopAsync());
-        observer.Subscribe(
-            "Coordinator.End", ServiceLifecycleStage.ApplicationServices, _ => Task.CompletedTask,
-            _ => groups.DisposeAsync().AsTask());
+        observer.Subscribe("Coordinator", ServiceLifecycleStage.Active, Start, _ => handover.BeginAsync());
+        observer.Subscribe("Coordinator.Grains", ServiceLifecycleStage.GrainDeactivation, _ => Task.CompletedTask, _ => handover.OnDeactivatingAsync());
+        observer.Subscribe("Coordinator.End", ServiceLifecycleStage.ApplicationServices, _ => Task.CompletedTask, EndAsync);
     }
 
-    public void Dispose() => _stopping.Dispose();
+    // Orleans can skip the last stages of a shutdown that has timed out.
+    public void Dispose()
+    {
+        if (!_stopping.IsCancellationRequested)
+            _stopping.Cancel();
+        _stopping.Dispose();
+    }
 
     private Task Start(CancellationToken cancellationToken)
     {
@@ -184,10 +190,10 @@ internal sealed class OrleansGroupLifecycleParticipant(
         return Task.CompletedTask;
     }
 
-    private async Task StopAsync()
+    private async Task EndAsync(CancellationToken shutdownTimeout)
     {
-        bool isLast = !options.OwnsMembership && silos.GetActiveSilos().All(silos.SiloAddress.Equals);
-        await (isLast ? groups.KeepPeersAsync() : groups.StopPeersAsync());
+        await handover.ServeOtherSilosAsync(shutdownTimeout);
+        await groups.DisposeAsync();
         await _stopping.CancelAsync();
         await _standing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }

@@ -61,8 +61,8 @@ internal static partial class OrleansLog
     public static partial void GroupNotOpened(ILogger log, string why, Exception? unexpected);
 
     [LoggerMessage(3111, LogLevel.Warning,
-        "{Setting} is {Value} instead of the recommended {Recommended}, which delays the recovery of peers after a silo fails. "
-        + "Call UseCoordinatorMembership to apply the recommended settings")]
+        "{Setting} is {Value} instead of the recommended {Recommended}, so healthy silos can lose their locks when another silo's machine is lost. "
+        + "Call UseCoordinatorMembership after configuring clustering and keep its settings, unless your silos must survive pauses of 4 s or more")]
     public static partial void MembershipDiffers(ILogger log, string setting, object value, object recommended);
 
     [LoggerMessage(3130, LogLevel.Information, "The server membership is now stored in databases {Databases}")]

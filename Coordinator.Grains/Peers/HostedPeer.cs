@@ -43,6 +43,7 @@ internal sealed class HostedPeer : IAsyncDisposable
         _move = move;
         _log = log;
         Key = key;
+        Receiver = new PeerMessageReceiver(group, this);
         // Do not capture the execution context of the call that happened to activate the grain.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
         _start = new Task<Task>(LoadAndRunAsync, TaskCreationOptions.DenyChildAttach);
@@ -52,6 +53,8 @@ internal sealed class HostedPeer : IAsyncDisposable
     }
 
     public PeerKey Key { get; }
+
+    public PeerMessageReceiver Receiver { get; }
 
     public PeerLoop? Loop => _loop;
 

@@ -1,8 +1,10 @@
 using System.Collections.Concurrent;
 using Coordinator.Client.Orleans;
+using Coordinator.Contracts;
 using Coordinator.Grains.Orleans;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
+using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using Orleans;
 
@@ -19,13 +21,15 @@ internal sealed class PeerGrainClient
     private readonly PeerStorageLocations _locations;
     private readonly MembershipStoreLocator? _membership;
     private readonly PeerMessageSender _sender;
+    private readonly SiloPeerReportClient _services;
     private readonly ILogger _log;
     private volatile bool _isStopping;
 
-    public PeerGrainClient(IGrainFactory grains, OrleansRaftGroupList groups, PeerStorageLocations locations, OrleansGroupOptions options, ILogger log)
+    public PeerGrainClient(
+        IGrainFactory grains, SiloPeerReportClient services, OrleansRaftGroupList groups, PeerStorageLocations locations, OrleansGroupOptions options, ILogger log)
     {
-        (_grains, _groups, _locations, _membership, _log) = (grains, groups, locations, options.Membership, log);
-        _sender = new PeerMessageSender(GrainOf, key => groups.FindHosted(key)?.Loop, CanAddress, log);
+        (_grains, _services, _groups, _locations, _membership, _log) = (grains, services, groups, locations, options.Membership, log);
+        _sender = new PeerMessageSender(GrainOf, FindService, key => groups.FindHosted(key)?.Loop, CanAddress, log);
     }
 
     public bool IsStopping => _isStopping;
@@ -63,12 +67,29 @@ internal sealed class PeerGrainClient
     /// <summary>Sends a message from one peer to another on a best-effort basis.</summary>
     public void Send(Envelope envelope) => _sender.Send(envelope);
 
+    /// <inheritdoc cref="IRaftPeerGrain.ServeForwardedAsync"/>
+    public Task<byte[]> ForwardAsync(PeerKey key, byte[] request, CancellationToken abandoned)
+    {
+        if (FindService(key) is { } service)
+            return service.ServeForwardedAsync(key.Group, request, abandoned);
+        return _groups[key.Group].PeersOutliveGrains && !CanAddress(key)
+            ? Task.FromResult(ForwardedAnswers.Failed(Contracts.ErrorCode.NoQuorum, "No other silo runs the peer.").ToByteArray())
+            : GrainOf(key).ServeForwardedAsync(request, abandoned);
+    }
+
     /// <summary>Prevents new activation requests immediately, and waits for the pending ones.</summary>
     public Task StopAsync()
     {
         _isStopping = true;
         return _calls.DrainAsync(PendingGrainCalls.WaitTimeout);
     }
+
+    /// <summary>
+    /// Returns the service to call instead of the peer's grain, or null. When this silo stops, the peer's silo might be
+    /// stopping too and run the peer without its grain.
+    /// </summary>
+    private IPeersHereService? FindService(PeerKey key) =>
+        _isStopping && _groups[key.Group].FindRemote(key.Peer) is { AcceptsPeerCalls: true } remote ? _services.ServiceOf(remote.Silo) : null;
 
     /// <summary>
     /// Returns whether a call to the peer can succeed. An inactive peer cannot be activated while the database with its

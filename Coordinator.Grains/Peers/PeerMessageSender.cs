@@ -12,7 +12,9 @@ namespace Coordinator.Grains;
 /// dropped, and a dropped snapshot is reported to its sender.
 /// </summary>
 /// <remarks>Invariant: at most one snapshot is in transit between two peers.</remarks>
-internal sealed class PeerMessageSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<PeerKey, PeerLoop?> local, Func<PeerKey, bool> canAddress, ILogger log)
+internal sealed class PeerMessageSender(
+    Func<PeerKey, IRaftPeerGrain> grainOf, Func<PeerKey, IPeersHereService?> findService, Func<PeerKey, PeerLoop?> local, Func<PeerKey, bool> canAddress,
+    ILogger log)
 {
     // Each process uses a random sender ID. After a peer moves to another silo, receivers therefore cannot confuse the
     // peer's new message numbers with the old ones.
@@ -22,7 +24,7 @@ internal sealed class PeerMessageSender(Func<PeerKey, IRaftPeerGrain> grainOf, F
 
     public void Send(Envelope envelope)
     {
-        if (local(new PeerKey(envelope.Group, envelope.To)) is { } here)
+        if (local(TargetOf(envelope)) is { } here)
             here.TryPost(envelope);
         else if (envelope.Message.Snapshot is null)
             SendOneWay(envelope);
@@ -32,14 +34,17 @@ internal sealed class PeerMessageSender(Func<PeerKey, IRaftPeerGrain> grainOf, F
 
     private static PeerKey FromOf(Envelope envelope) => new(envelope.Group, envelope.From);
 
-    private IRaftPeerGrain GrainOf(Envelope envelope) => grainOf(new PeerKey(envelope.Group, envelope.To));
+    private static PeerKey TargetOf(Envelope envelope) => new(envelope.Group, envelope.To);
 
     private void SendOneWay(Envelope envelope)
     {
         try
         {
-            if (canAddress(new PeerKey(envelope.Group, envelope.To)))
-                GrainOf(envelope).ReceiveMessageAsync(EnvelopeCodec.Encode(envelope)).Ignore();
+            PeerKey target = TargetOf(envelope);
+            if (findService(target) is { } service)
+                service.ReceiveMessageAsync(target.Group, target.Peer.Value, EnvelopeCodec.Encode(envelope)).Ignore();
+            else if (canAddress(target))
+                grainOf(target).ReceiveMessageAsync(EnvelopeCodec.Encode(envelope)).Ignore();
         }
         catch (Exception e)
         {
@@ -64,10 +69,14 @@ internal sealed class PeerMessageSender(Func<PeerKey, IRaftPeerGrain> grainOf, F
         {
             byte[][] parts = [.. MessageReassembler.Split(EnvelopeCodec.Encode(envelope))];
             long number = Interlocked.Increment(ref _number);
-            IRaftPeerGrain grain = GrainOf(envelope);
+            long sender = _sender ^ envelope.From.Value;
+            PeerKey target = TargetOf(envelope);
             isTaken = true;
             for (int part = 0; isTaken && part < parts.Length; part++)
-                isTaken = await grain.ReceiveSnapshotPartAsync(_sender ^ envelope.From.Value, number, part, parts.Length, parts[part]);
+            {
+                isTaken = await (findService(target)?.ReceiveSnapshotPartAsync(target.Group, target.Peer.Value, sender, number, part, parts.Length, parts[part])
+                    ?? grainOf(target).ReceiveSnapshotPartAsync(sender, number, part, parts.Length, parts[part]));
+            }
         }
         catch (Exception e)
         {

@@ -15,7 +15,7 @@ namespace Coordinator.Grains;
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class PeerSupervisor(
     OrleansRaftGroupList groups, PeerSiloLocator whereabouts, SiloPeerReportClient others, SiloDisconnectMonitor connections, SiloPoller poller,
-    SiloPollScheduler pace,
+    SiloPollScheduler pace, PeerHandover handover,
     RemotePeerReports reports, ForwardedRequestTracker forwarded, PeerGrainClient peers, SiloEligibilityEvaluator abilities,
     IClusterMembershipService membership, ILogger log)
 {
@@ -80,7 +80,7 @@ internal sealed partial class PeerSupervisor(
 
     private SiloAddress[] Live() => [.. whereabouts.PeerSilos().Select(host => host.Silo)];
 
-    private SiloAddress[] OthersOf(SiloAddress[] live) => [.. live.Where(other => !other.Equals(whereabouts.Own))];
+    private SiloAddress[] OthersOf(SiloAddress[] live) => handover.SelectSilosToPoll(live);
 
     private void Supervise(CancellationToken stopping)
     {
@@ -96,6 +96,7 @@ internal sealed partial class PeerSupervisor(
         }
         foreach (OrleansRaftGroup group in groups)
             group.CheckForMissingLeader();
+        handover.Supervise();
         if (reports.FindInactive(elsewhere) is { } nowhere)
             ActivateMissing(nowhere, [.. live.Where(abilities.IsOfCluster)], stopping);
     }

@@ -22,7 +22,7 @@ internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name, 
 
     private static readonly TimeSpan StoppingRetryTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>A sender for requests that free a resource, which a stopping silo still completes.</summary>
+    /// <summary>A sender for requests that keep or free a grant, which a stopping silo still completes.</summary>
     public ApiGrainRequestSender ForCleanup => For(gateway, name, isCleanup: true);
 
     private int Group => GroupOfName.Of(name, gateway.Groups);
@@ -76,6 +76,21 @@ internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name, 
 
     public async Task<SessionInfo?> FindSessionAsync(long sessionId) =>
         (await QueryAsync(new Query { GetSession = new() { SessionId = sessionId } }, ErrorCode.SessionNotFound)).Sessions.FirstOrDefault();
+
+    public async Task<bool> RenewAsync(LockGrant grant)
+    {
+        CheckGrant(grant.Name);
+        // A session outlives a forced release of its lock.
+        return await KeepAliveAsync(grant.SessionId) && await FindSessionAsync(grant.SessionId) is { } session
+            && session.Holdings.Any(held => held.Token == grant.FencingToken);
+    }
+
+    public async Task<bool> RenewAsync(LeaseGrant grant)
+    {
+        CheckGrant(grant.Name);
+        Command renew = new() { RenewLease = new() { Name = name, LeaseId = grant.FencingToken } };
+        return (await ExecuteAsync(renew, ErrorCode.LeaseNotFound)).Error == ErrorCode.Ok;
+    }
 
     public Task ReleaseAsync(LockGrant grant)
     {

@@ -9,7 +9,8 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>Invariant: a silo that has applied a response knows all changes up to that response's version.</remarks>
 internal sealed class LocalPeerReportBuilder(
-    OrleansRaftGroupList groups, SiloNameResolver names, LocalSiloCapabilityReporter limits, PeerGrainClient peers, PeerDatabaseBootstrapper bootstrap)
+    OrleansRaftGroupList groups, SiloNameResolver names, LocalSiloCapabilityReporter limits, PeerGrainClient peers, PeerDatabaseBootstrapper bootstrap,
+    PeerHandover handover)
 {
     private readonly Lock _gate = new();
     private readonly GroupChangeDetector[] _detectors =
@@ -24,9 +25,11 @@ internal sealed class LocalPeerReportBuilder(
     {
         lock (_gate)
         {
+            // Read the flag first, so that a report without it lists every peer that the handover has started.
+            bool needsPeers = handover.NeedsPeers;
             Renew();
             bool isPartial = since > 0 && since <= _version;
-            var facts = new SiloFacts { Stopping = peers.IsStopping, Partial = isPartial, Version = _version };
+            var facts = new SiloFacts { Stopping = peers.IsStopping, NeedsPeers = needsPeers, Partial = isPartial, Version = _version };
             names.Introduce(facts);
             limits.AddTo(facts);
             if (!isPartial && bootstrap.Found is { } found)

@@ -22,6 +22,7 @@ internal sealed class LocalSiloCapabilityReporter(
     {
         facts.SupportedLevel = options.Replica.SupportedLevel;
         facts.SecretKey = SecretKey();
+        facts.AcceptsPeerCalls = !options.OwnsMembership;
         facts.StreamGreeting = StreamGreeting;
         facts.Unreached.Add(databases.FindUnreached());
         facts.LocalDatabases.Add(databases.FindLocal());

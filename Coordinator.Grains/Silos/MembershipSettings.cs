@@ -45,6 +45,8 @@ public static class MembershipSettings
     /// Silos probe each other every second, and three missed probes and two votes declare a silo dead. Connection
     /// liveness checks and indirect probes are disabled. Each silo writes a heartbeat to the membership table and
     /// refreshes the table every 5 seconds.
+    /// <para>The settings affect the whole application: a silo that pauses for 4 seconds can be terminated. Without
+    /// them, healthy silos can lose their locks when the machine of another silo is lost.</para>
     /// <para>These values are defaults. A value that the application sets takes precedence, in any order.</para>
     /// <para>The membership table is wrapped in <see cref="SkewTolerantMembershipTable"/>, so that a wrong clock cannot
     /// invalidate the votes of other silos.</para>
@@ -112,31 +114,26 @@ public static class MembershipSettings
         });
     }
 
+    /// <summary>Logs at most one warning. A setting below its recommended value is acceptable.</summary>
     internal static void WarnAboutDifferences(IServiceProvider services, ILogger log)
     {
         ClusterMembershipOptions membership = services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value;
-        Compare(log, nameof(membership.ProbeTimeout), membership.ProbeTimeout, Probe);
-        if (Property(MaxProbeTimeout)?.GetValue(membership) is TimeSpan longest)
-            Compare(log, MaxProbeTimeout, longest, Probe);
-        Compare(log, nameof(membership.NumMissedProbesLimit), membership.NumMissedProbesLimit, MissedProbes);
-        Compare(log, nameof(membership.NumVotesForDeathDeclaration), membership.NumVotesForDeathDeclaration, Votes);
-        Compare(log, nameof(membership.IAmAliveTablePublishTimeout), membership.IAmAliveTablePublishTimeout, AliveInterval);
-        Compare(log, nameof(membership.NumMissedTableIAmAliveLimit), membership.NumMissedTableIAmAliveLimit, MissedAliveLimit);
-        if (membership.EnableIndirectProbes)
-            OrleansLog.MembershipDiffers(log, nameof(membership.EnableIndirectProbes), true, false);
-        if (Property(ConnectionCheck)?.GetValue(membership) is true)
-            OrleansLog.MembershipDiffers(log, ConnectionCheck, true, false);
-        if (services.GetService<IMembershipTable>() is not (null or SkewTolerantMembershipTable))
+        (string Name, object? Value, IComparable Recommended)[] settings =
+        [
+            (nameof(membership.ProbeTimeout), membership.ProbeTimeout, Probe),
+            (MaxProbeTimeout, Property(MaxProbeTimeout)?.GetValue(membership), Probe),
+            (nameof(membership.NumMissedProbesLimit), membership.NumMissedProbesLimit, MissedProbes),
+            (nameof(membership.NumVotesForDeathDeclaration), membership.NumVotesForDeathDeclaration, Votes),
+            (nameof(membership.IAmAliveTablePublishTimeout), membership.IAmAliveTablePublishTimeout, AliveInterval),
+            (nameof(membership.NumMissedTableIAmAliveLimit), membership.NumMissedTableIAmAliveLimit, MissedAliveLimit),
+            (nameof(membership.EnableIndirectProbes), membership.EnableIndirectProbes, false),
+            (ConnectionCheck, Property(ConnectionCheck)?.GetValue(membership), false),
+        ];
+        if (Array.Find(settings, setting => setting.Recommended.CompareTo(setting.Value) < 0) is (var name, { } value, var recommended))
+            OrleansLog.MembershipDiffers(log, name, value, recommended);
+        else if (services.GetService<IMembershipTable>() is not (null or SkewTolerantMembershipTable))
             OrleansLog.MembershipNotObserved(log);
     }
 
     private static PropertyInfo? Property(string name) => typeof(ClusterMembershipOptions).GetProperty(name);
-
-    /// <summary>Logs a warning if a setting exceeds its recommended value. A lower value is acceptable.</summary>
-    private static void Compare<T>(ILogger log, string setting, T value, T recommended)
-        where T : IComparable<T>
-    {
-        if (value.CompareTo(recommended) > 0)
-            OrleansLog.MembershipDiffers(log, setting, value, recommended);
-    }
 }

@@ -55,7 +55,7 @@ internal sealed class OwnMembershipMonitor(
         OrleansLog.SiloStoodStill(log, DurationFormat.Of(PausedFor));
         try
         {
-            await membership.Refresh(default, stopping);
+            await membership.Refresh(default, stopping).AsTask().WaitAsync(stopping);
             return silos.CurrentStatus != MemberStatus.Dead;
         }
         catch (Exception e) when (!stopping.IsCancellationRequested)

@@ -1,7 +1,10 @@
+using Coordinator.Contracts;
+using Coordinator.Raft;
 using Coordinator.Replica.Failover;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using Orleans;
+using Orleans.Concurrency;
 using Orleans.Runtime;
 using Orleans.Runtime.Services;
 using Orleans.Services;
@@ -13,6 +16,7 @@ namespace Coordinator.Grains.Orleans;
 /// directory or placement, so they fail if the silo is gone. Do not rename this interface, because Orleans derives the
 /// service ID from its name.
 /// </summary>
+/// <remarks>A stopping silo also calls peers through this service, which outlives their grains.</remarks>
 [Alias("Coordinator.PeersHere")]
 internal interface IPeersHereService : IGrainService
 {
@@ -50,12 +54,27 @@ internal interface IPeersHereService : IGrainService
     [Alias("ReadDatabaseStart")]
     [ResponseTimeout("00:00:03")]
     Task<long?> ReadDatabaseStartAsync();
+
+    /// <inheritdoc cref="IRaftPeerGrain.ReceiveMessageAsync"/>
+    [Alias("Receive")]
+    [OneWay]
+    Task ReceiveMessageAsync(int group, long peer, [Immutable] byte[] envelope);
+
+    /// <inheritdoc cref="IRaftPeerGrain.ReceiveSnapshotPartAsync"/>
+    [Alias("ReceivePart")]
+    [ResponseTimeout("00:00:05")]
+    Task<bool> ReceiveSnapshotPartAsync(int group, long peer, long sender, long number, int part, int parts, [Immutable] byte[] bytes);
+
+    /// <inheritdoc cref="IRaftPeerGrain.ServeForwardedAsync"/>
+    [Alias("Serve")]
+    [ResponseTimeout("1.01:00:00")]
+    Task<byte[]> ServeForwardedAsync(int group, [Immutable] byte[] request, CancellationToken abandoned);
 }
 
 /// <inheritdoc cref="IPeersHereService"/>
 internal sealed class PeersHereService(
     GrainId id, global::Orleans.Runtime.Silo silo, ILoggerFactory logs, LocalPeerReportBuilder reports, ForwardedRequestTracker calls,
-    PeerSiloLocator whereabouts, SiloProbeResults probes, PeerDatabases databases)
+    PeerSiloLocator whereabouts, SiloProbeResults probes, PeerDatabases databases, OrleansRaftGroupList groups)
     : GrainService(id, silo, logs), IPeersHereService
 {
     // Run outside the silo's scheduler to avoid delaying its other work.
@@ -72,11 +91,27 @@ internal sealed class PeersHereService(
 
     public Task<long?> ReadDatabaseStartAsync() =>
         Task.Run<long?>(async () => databases.Find("") is { } shared ? await shared.ReadServerStartAsync(databases.Closing) : null);
+
+    public Task ReceiveMessageAsync(int group, long peer, byte[] envelope)
+    {
+        FindReceiver(group, peer)?.TryDeliver(envelope);
+        return Task.CompletedTask;
+    }
+
+    public Task<bool> ReceiveSnapshotPartAsync(int group, long peer, long sender, long number, int part, int parts, byte[] bytes) =>
+        Task.FromResult(FindReceiver(group, peer)?.TryDeliverPart(sender, number, part, parts, bytes) ?? false);
+
+    public async Task<byte[]> ServeForwardedAsync(int group, byte[] request, CancellationToken abandoned) =>
+        (await groups[group].ServeForwardedAsync(ForwardedRequest.Parser.ParseFrom(request), abandoned)).ToByteArray();
+
+    private PeerMessageReceiver? FindReceiver(int group, long peer) => groups.FindHosted(new(group, new PeerId(peer)))?.Receiver;
 }
 
 /// <summary>Calls the <see cref="IPeersHereService"/> of other silos.</summary>
 internal sealed class SiloPeerReportClient(IServiceProvider services) : GrainServiceClient<IPeersHereService>(services)
 {
+    public IPeersHereService ServiceOf(SiloAddress silo) => GetGrainService(silo);
+
     public Task<byte[]> RequestAsync(SiloAddress silo, long since) => GetGrainService(silo).GetChangesAsync(since);
 
     public Task<bool> IsUnreachableFromAsync(SiloAddress silo, SiloAddress other) =>

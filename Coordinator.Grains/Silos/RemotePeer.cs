@@ -8,4 +8,5 @@ namespace Coordinator.Grains;
 /// <param name="IsStopping">
 /// Whether the silo is stopping, in which case leadership must not be transferred to the peer.
 /// </param>
-internal sealed record RemotePeer(SiloAddress Silo, string Url, bool IsStopping, GroupFact Fact);
+/// <param name="AcceptsPeerCalls">Whether the peer is also reachable through the silo's grain service.</param>
+internal sealed record RemotePeer(SiloAddress Silo, string Url, bool IsStopping, bool AcceptsPeerCalls, GroupFact Fact);

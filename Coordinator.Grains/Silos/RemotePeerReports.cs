@@ -132,6 +132,13 @@ internal sealed class RemotePeerReports(OrleansRaftGroupList groups, PeerStorage
         }
     }
 
+    /// <summary>Returns the peers that are neither on this silo nor on a silo that responds.</summary>
+    public IReadOnlyList<PeerKey> FindUnreported()
+    {
+        lock (_gate)
+            return [.. locations.Keys.Where(key => groups.FindHosted(key) is null && !_views.Values.Any(view => view.IsReached && view.Has(key)))];
+    }
+
     /// <summary>Returns all active peers with their silos, including the local peers.</summary>
     public Dictionary<PeerKey, SiloAddress> ActivePeers()
     {
@@ -160,12 +167,12 @@ internal sealed class RemotePeerReports(OrleansRaftGroupList groups, PeerStorage
 
     private RemotePeer? Best(PeerKey key) => _views
         .Where(view => view.Value.IsReached)
-        .Select(view => (view.Key, view.Value.Facts.Url, view.Value.Facts.Stopping, Fact: view.Value.Of(key)))
+        .Select(view => (view.Key, view.Value.Facts, Fact: view.Value.Of(key)))
         // Skip reports without a state. Such a report means that the peer's grain is active but the peer is not running
         // yet.
         .Where(reported => reported.Fact is { State.Length: > 0 })
         .OrderByDescending(reported => reported.Fact!.Epoch)
-        .Select(reported => new RemotePeer(reported.Key, reported.Url, reported.Stopping, reported.Fact!))
+        .Select(reported => new RemotePeer(reported.Key, reported.Facts.Url, reported.Facts.Stopping, reported.Facts.AcceptsPeerCalls, reported.Fact!))
         .FirstOrDefault();
 
     private sealed class View

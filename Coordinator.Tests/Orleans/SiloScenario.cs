@@ -22,6 +22,9 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
 
     protected virtual int Silos => 1;
 
+    /// <summary>Whether new silos call the overload of <c>UseCoordinator</c> that takes a connection name.</summary>
+    protected bool UsesHostingPackage { get; set; }
+
     internal IReadOnlyList<TestSilo> Running => _silos;
 
     public async Task InitializeAsync()
@@ -105,7 +108,7 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
     /// </param>
     internal async Task<TestSilo> StartAsync(OrleansGroupOptions options, string? clustering = null)
     {
-        TestSilo silo = await TestSilo.StartAsync(options, Configure, clustering);
+        TestSilo silo = await TestSilo.StartAsync(options, Configure, clustering, UsesHostingPackage);
         _silos.Add(silo);
         return silo;
     }

@@ -43,7 +43,7 @@ internal sealed class TestSilo : IAsyncDisposable
     /// in <paramref name="options"/>.
     /// </param>
     public static async Task<TestSilo> StartAsync(
-        OrleansGroupOptions options, Action<ISiloBuilder>? configure = null, string? clustering = null)
+        OrleansGroupOptions options, Action<ISiloBuilder>? configure = null, string? clustering = null, bool usesHostingPackage = false)
     {
         int siloPort = FreePort.Find(), gatewayPort = FreePort.Find();
         clustering ??= options.ConnectionString;
@@ -67,7 +67,10 @@ internal sealed class TestSilo : IAsyncDisposable
             // The default Orleans handler would terminate the test process.
             silo.Services.AddSingleton<IFatalErrorHandler, NoEnd>();
             silo.UseCoordinatorMembership();
-            silo.UseCoordinator(options);
+            if (usesHostingPackage)
+                silo.UseCoordinator(options.ConnectionString, _ => options);
+            else
+                silo.UseCoordinator(options);
             configure?.Invoke(silo);
         });
         IHost host = builder.Build();

@@ -12,7 +12,7 @@ namespace Coordinator.Client.Orleans;
 public static class CoordinatorGrainExtensions
 {
     private static readonly ConditionalWeakTable<IGrainFactory, CoordinatorClient> Clients = [];
-    private static readonly ConditionalWeakTable<IGrainFactory, Func<bool>> Reaches = [];
+    private static readonly ConditionalWeakTable<IGrainFactory, StrongBox<CancellationToken>> SiloStopping = [];
     private static readonly ConditionalWeakTable<IGrainFactory, PendingGrainCalls> Calls = [];
 
     /// <summary>
@@ -47,6 +47,8 @@ public static class CoordinatorGrainExtensions
         if (options.Endpoints.Count == 0)
             own.Endpoints[0] = "http://orleans-cluster";
         ILocalSiloChannelFactory? local = SharedClientOptionsResolver.ServicesOf(grains)?.GetService<ILocalSiloChannelFactory>();
+        // A stopping silo closes its sessions while its peers can still be moving.
+        own.ShutdownTimeout = local is null ? null : PendingGrainCalls.WaitTimeout;
         own.OpenSocket = (_, _, cancellationToken) => local?.TryOpenAsync(cancellationToken) ?? OpenSocketAsync(grains);
         return new CoordinatorClient(own);
     }
@@ -62,14 +64,12 @@ public static class CoordinatorGrainExtensions
     internal static Task DrainAsync(this IGrainFactory grains, bool isAlone) =>
         Calls.GetOrCreateValue(grains).DrainAsync(isAlone ? PendingGrainCalls.WaitTimeout : PendingGrainCalls.WaitTimeout / 10);
 
-    /// <summary>Registers a check for whether grain calls are possible.</summary>
-    /// <param name="reaches">
-    /// Returns <see langword="false"/> if grains cannot be called, as when the last silo is stopping.
-    /// </param>
-    internal static void SetReach(this IGrainFactory grains, Func<bool> reaches) => Reaches.AddOrUpdate(grains, reaches);
+    /// <summary>Registers the token that is canceled when the grain factory's silo begins to stop.</summary>
+    internal static void SetSiloStopping(this IGrainFactory grains, CancellationToken stopping) => SiloStopping.AddOrUpdate(grains, new(stopping));
 
-    internal static bool ReachesOthers(this IGrainFactory grains) =>
-        !Reaches.TryGetValue(grains, out Func<bool>? reaches) || reaches();
+    /// <summary>Returns whether connection grains must not be activated, because Orleans might find no silo.</summary>
+    internal static bool IsSiloStopping(this IGrainFactory grains) =>
+        SiloStopping.TryGetValue(grains, out StrongBox<CancellationToken>? stopping) && stopping.Value.IsCancellationRequested;
 
     /// <summary>
     /// Disposes the shared client from <see cref="GetCoordinator"/>, if that client was created. Disposal closes the
@@ -78,22 +78,18 @@ public static class CoordinatorGrainExtensions
     /// </summary>
     internal static async Task EndCoordinatorAsync(this IGrainFactory grains)
     {
-        if (!Clients.TryGetValue(grains, out CoordinatorClient? client))
-            return;
-        Task ending = client.DisposeAsync().AsTask();
-        // If no silo is reachable, the disposal times out in the background and there is nothing to wait for.
-        if (grains.ReachesOthers())
-            await ending.ConfigureAwait(false);
+        if (Clients.TryGetValue(grains, out CoordinatorClient? client))
+            await client.DisposeAsync().ConfigureAwait(false);
     }
 
     private static Task<IMessageChannel> OpenSocketAsync(IGrainFactory grains)
     {
-        // Create the socket before checking whether a silo is reachable. Creating the socket registers it as open, so a
-        // silo that begins to stop at this moment waits for the socket to close.
+        // Create the socket before checking whether the silo is stopping. Creating the socket registers it as open, so
+        // a silo that begins to stop at this moment waits for the socket to close.
         GrainCallMessageChannel socket = new(grains, Calls.GetOrCreateValue(grains));
-        if (grains.ReachesOthers())
+        if (!grains.IsSiloStopping())
             return Task.FromResult<IMessageChannel>(socket);
         socket.Dispose();
-        return Task.FromException<IMessageChannel>(new IOException("The silo is stopping, and no other silo is available to connect to."));
+        return Task.FromException<IMessageChannel>(new IOException("The silo is stopping."));
     }
 }

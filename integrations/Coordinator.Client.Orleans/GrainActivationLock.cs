@@ -71,10 +71,8 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
         await _lost.DisposeAsync().ConfigureAwait(true);
         if (_lock is { } held)
         {
-            // Do not wait for the release if no silo can confirm it, for example when the last silo stops. The lock is
-            // then released when the session ends.
-            TimeSpan timeout = _grains().ReachesOthers() ? ReleaseTimeout : TimeSpan.Zero;
-            await held.ReleaseAsync(cancellationToken).WaitAsync(timeout, CancellationToken.None)
+            // An unconfirmed release continues in the background, and the end of the session also releases the lock.
+            await held.ReleaseAsync(cancellationToken).WaitAsync(ReleaseTimeout, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         }
     }

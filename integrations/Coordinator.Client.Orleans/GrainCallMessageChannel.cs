@@ -32,7 +32,7 @@ internal sealed class GrainCallMessageChannel : IMessageChannel
     public void Abort()
     {
         // Calling the grain of a connection that has ended would activate the grain again.
-        bool isReachable = Volatile.Read(ref _hasEnded) == 0 && _grains.ReachesOthers();
+        bool isReachable = Volatile.Read(ref _hasEnded) == 0 && !_grains.IsSiloStopping();
         try
         {
             if (TryEnd() && isReachable)
@@ -46,7 +46,7 @@ internal sealed class GrainCallMessageChannel : IMessageChannel
     }
 
     public ValueTask CloseAsync(WebSocketCloseStatus status, CancellationToken cancellationToken) =>
-        Volatile.Read(ref _hasEnded) == 0 && _grains.ReachesOthers() ? new ValueTask(_grain.CloseAsync()) : default;
+        Volatile.Read(ref _hasEnded) == 0 && !_grains.IsSiloStopping() ? new ValueTask(_grain.CloseAsync()) : default;
 
     public void Dispose() => Abort();
 

@@ -36,6 +36,7 @@ return args switch
     ["containers", .. string[] rest] => await ContainerBenchmark.RunAsync(rest),
     [ContainerBenchmarkApp.Command, .. string[] rest] => ContainerBenchmarkApp.Run(rest),
     [TakeoverBenchmarkApp.Command, .. string[] rest] => TakeoverBenchmarkApp.Run(rest),
+    ["lost-silo"] => await LostSiloBenchmark.RunAsync(),
     ["starved-silo"] => await StarvedSiloBenchmark.RunAsync(),
     [StarvedSiloBenchmark.SiloCommand, .. string[] rest] => StarvedSiloBenchmark.RunSilo(rest),
     ["snapshots", .. string[] rest] => await SnapshotCostBenchmark.RunAsync(rest),
@@ -96,6 +97,7 @@ static int Usage()
           containers [ROW]... [--rounds N]         takeovers of an aged cluster among instances with a CPU limit; N rounds (default 5); rows
                                                    are empty, orders, computing, stop, settings and blue-green, with -direct or -through;
                                                    --baseline FOLDER adds another build of this program
+          lost-silo                                whether an application's healthy silos keep their locks when another silo stops responding
           starved-silo                             how long one of an application's three silos can block its thread pool and keep its lock
           snapshots [--rounds N]                   WAL of 100000 in-application locks with and without 20 MB of settings, and N takeovers
                                                    (default 3) with the longest log; --baseline FOLDER adds another build of this program

@@ -67,6 +67,7 @@ internal sealed class ClientLoop
         _clientMachineOptions = new ClientStateMachineOptions
         {
             Endpoints = [.. options.Endpoints],
+            ShutdownTimeout = options.ShutdownTimeout,
             IsWithinProcess = options.IsWithinProcess,
             SessionTtl = options.SessionTtl,
             RequestTimeout = options.RequestTimeout,

@@ -19,8 +19,8 @@ internal static class StarvedSiloBenchmark
 {
     public const string SiloCommand = "starved-silo-application";
 
-    private const string OrleansMembership = "Orleans' membership defaults";
-    private const string CoordinatorMembership = "UseCoordinatorMembership";
+    public const string OrleansMembership = "Orleans' membership defaults";
+    public const string CoordinatorMembership = "UseCoordinatorMembership";
 
     private static readonly int[] BlockSeconds = [2, 3, 4, 6, 8, 12];
 
@@ -96,7 +96,7 @@ internal static class StarvedSiloBenchmark
         }
     }
 
-    private static bool IsHolding(ApplicationProcess silo) => !silo.HasExited && !silo.LostAt.IsCompleted;
+    public static bool IsHolding(ApplicationProcess silo) => !silo.HasExited && !silo.LostAt.IsCompleted;
 
     private static async Task StarveAsync(ApplicationProcess silo, int seconds)
     {

@@ -25,17 +25,28 @@ internal static class InProcessConnection
     /// </param>
     /// <returns>The client's end of the connection.</returns>
     public static IMessageChannel Open(
-        IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
+        IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping) =>
+        Open(gateways, options, clusterId, log, Caller.Application, stopping);
+
+    /// <summary>Opens a connection whose client has the permissions of the given caller.</summary>
+    public static IMessageChannel Open(
+        IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, Caller caller, CancellationToken stopping)
     {
         InMemoryMessageChannel channel = new();
         // The connection logs its own failure, and ends when either side closes it.
-        _ = SingleThreadContext.RunAsync("Coordinator own client", () => ServeAsync(channel, gateways, options, clusterId, log, stopping));
+        _ = SingleThreadContext.RunAsync("Coordinator own client", () => ServeAsync(channel, gateways, options, clusterId, log, caller, stopping));
         return channel.OtherEnd;
     }
 
     /// <summary>Serves a client that has the permissions of the application itself.</summary>
-    public static async Task ServeAsync(
-        IMessageChannel channel, IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
+    public static Task ServeAsync(
+        IMessageChannel channel, IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log,
+        CancellationToken stopping) =>
+        ServeAsync(channel, gateways, options, clusterId, log, Caller.Application, stopping);
+
+    private static async Task ServeAsync(
+        IMessageChannel channel, IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, Caller caller,
+        CancellationToken stopping)
     {
         ValidatingGateway gateway = new(gateways, options, log);
         string id = Guid.NewGuid().ToString();
@@ -49,7 +60,7 @@ internal static class InProcessConnection
         WireServerContext settings = new(gateway, welcome, new HttpInterfaceOptions(), SingleThreadTimeProvider.Instance, log);
         try
         {
-            using WireConnection connection = new(channel, settings, id, Caller.Application);
+            using WireConnection connection = new(channel, settings, id, caller);
             await connection.RunAsync(stopping);
         }
         catch (Exception e)

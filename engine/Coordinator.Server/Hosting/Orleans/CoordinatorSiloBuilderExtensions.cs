@@ -49,10 +49,9 @@ public static class CoordinatorSiloBuilderExtensions
         SharedClientOptionsResolver.AddTo(builder.Services);
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GroupMaintenanceLifecycle>();
         if (bypassesFilters)
-        {
             TransportCallFilterBypass.BypassFilters(builder.Services);
-            builder.Services.AddSingleton<ILocalSiloChannelFactory, LocalSiloChannelFactory>();
-        }
+        builder.Services.AddSingleton<ILocalSiloChannelFactory>(
+            services => ActivatorUtilities.CreateInstance<LocalSiloChannelFactory>(services, bypassesFilters));
         StoppingSiloCallRouter.AddTo(builder.Services);
         return AddGrains(builder, tables: null, membership: null);
     }

@@ -1,4 +1,5 @@
 using Coordinator.Client.Orleans;
+using Coordinator.Grains;
 using Orleans;
 using Orleans.Runtime;
 
@@ -10,14 +11,12 @@ namespace Coordinator.Server.Orleans;
 /// instead of when the session expires.
 /// </summary>
 internal sealed class GrainsSessionCloser(
-    IServiceProvider services, ISiloStatusOracle silos, SiloStoppingSignal ending) : ILifecycleParticipant<ISiloLifecycle>
+    IServiceProvider services, PeerHandover handover, SiloStoppingSignal ending) : ILifecycleParticipant<ISiloLifecycle>
 {
     // Grains use IGrainFactory, and the application's other services use IClusterClient. Both are resolved lazily,
     // because they are created together with the silo.
     private IEnumerable<IGrainFactory> Factories =>
         [services.GetRequiredService<IGrainFactory>(), services.GetRequiredService<IClusterClient>()];
-
-    private bool IsAlone => silos.GetActiveSilos().All(silo => silo.Equals(silos.SiloAddress));
 
     public void Participate(ISiloLifecycle lifecycle)
     {
@@ -26,10 +25,10 @@ internal sealed class GrainsSessionCloser(
             _ =>
             {
                 foreach (IGrainFactory grains in Factories)
-                    grains.SetReach(ReachesOthers);
+                    grains.SetSiloStopping(ending.Token);
                 return Task.CompletedTask;
             },
-            _ => Task.WhenAll(Factories.Select(grains => grains.EndCoordinatorAsync())));
+            CloseAsync);
         lifecycle.Subscribe(nameof(GrainsSessionCloser) + ".Drain", ServiceLifecycleStage.Active, _ => Task.CompletedTask, _ => DrainAsync());
     }
 
@@ -41,13 +40,23 @@ internal sealed class GrainsSessionCloser(
     {
         // Signal before grains are deactivated, because the silo waits for their pending calls.
         await ending.BeginAsync();
-        await Task.WhenAll(Factories.Select(grains => grains.DrainAsync(IsAlone)));
+        await Task.WhenAll(Factories.Select(grains => grains.DrainAsync(isAlone: !handover.HasSuccessor)));
     }
 
-    /// <summary>
-    /// Returns whether a client in this silo can open a new connection. Connection grains in this silo close when it
-    /// begins to stop. Until the other silos know about the shutdown, Orleans would place a new connection grain in
-    /// this silo again, and that connection would fail too.
-    /// </summary>
-    private bool ReachesOthers() => !ending.Token.IsCancellationRequested || (silos.CurrentStatus != SiloStatus.Active && !IsAlone);
+    private async Task CloseAsync(CancellationToken shutdownTimeout)
+    {
+        Task released = ending.LocalCalls.DrainAsync(PendingGrainCalls.WaitTimeout);
+        try
+        {
+            await Task.WhenAll(Factories.Select(grains => grains.EndCoordinatorAsync()).Append(released)).WaitAsync(shutdownTimeout);
+        }
+        catch (OperationCanceledException) when (shutdownTimeout.IsCancellationRequested)
+        {
+            // The sessions expire instead.
+        }
+        finally
+        {
+            await ending.EndAsync();
+        }
+    }
 }

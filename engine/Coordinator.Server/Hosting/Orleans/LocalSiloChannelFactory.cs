@@ -1,6 +1,7 @@
 using Coordinator.Client.Connection;
 using Coordinator.Client.Orleans;
 using Coordinator.Grains;
+using Coordinator.Server.Access;
 using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Options;
@@ -8,11 +9,12 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Server.Orleans;
 
 /// <inheritdoc cref="ILocalSiloChannelFactory"/>
-internal sealed class LocalSiloChannelFactory(IServiceProvider services, ClusterIdentity cluster, SiloStoppingSignal ending, ILoggerFactory logs)
-    : ILocalSiloChannelFactory
+/// <param name="bypassesFilters">False to use connection grains until they close with the silo's stop.</param>
+internal sealed class LocalSiloChannelFactory(
+    bool bypassesFilters, IServiceProvider services, ClusterIdentity cluster, SiloStoppingSignal ending, ILoggerFactory logs) : ILocalSiloChannelFactory
 {
     public Task<IMessageChannel>? TryOpenAsync(CancellationToken cancellationToken) =>
-        ending.Token.IsCancellationRequested ? null : OpenAsync(cancellationToken);
+        (bypassesFilters || ending.Token.IsCancellationRequested) && !ending.CallersStopped.IsCancellationRequested ? OpenAsync(cancellationToken) : null;
 
     private async Task<IMessageChannel> OpenAsync(CancellationToken cancellationToken)
     {
@@ -20,6 +22,6 @@ internal sealed class LocalSiloChannelFactory(IServiceProvider services, Cluster
         // Resolve the groups only now, because a client can be created before the silo.
         return InProcessConnection.Open(
             services.GetRequiredService<IReadOnlyList<GroupGateway>>(), services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value, clusterId,
-            logs.CreateLogger("Coordinator.Silo.Orleans"), ending.Token);
+            logs.CreateLogger("Coordinator.Silo.Orleans"), bypassesFilters ? Caller.Application : Caller.Orleans, ending.CallersStopped);
     }
 }

@@ -1,3 +1,5 @@
+using Coordinator.Client.Orleans;
+
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
@@ -7,18 +9,30 @@ namespace Coordinator.Server.Orleans;
 internal sealed class SiloStoppingSignal : IDisposable
 {
     private readonly CancellationTokenSource _begun = new();
+    private readonly CancellationTokenSource _callersStopped = new();
 
-    public SiloStoppingSignal() => Token = _begun.Token;
+    public SiloStoppingSignal() => (Token, CallersStopped) = (_begun.Token, _callersStopped.Token);
 
     public CancellationToken Token { get; }
 
+    /// <summary>Canceled when the silo's grains have deactivated and its clients have closed their sessions.</summary>
+    public CancellationToken CallersStopped { get; }
+
+    /// <summary>The calls that the <see cref="StoppingSiloCallRouter"/> is executing.</summary>
+    public PendingGrainCalls LocalCalls { get; } = new();
+
     public Task BeginAsync() => _begun.CancelAsync();
+
+    public Task EndAsync() => _callersStopped.CancelAsync();
 
     // A host that failed to start is disposed without being stopped.
     public void Dispose()
     {
         if (!Token.IsCancellationRequested)
             _begun.Cancel();
+        if (!CallersStopped.IsCancellationRequested)
+            _callersStopped.Cancel();
         _begun.Dispose();
+        _callersStopped.Dispose();
     }
 }

@@ -1,3 +1,4 @@
+using Coordinator.Client.Orleans;
 using Coordinator.GrainApi;
 using Coordinator.Grains;
 using Orleans;
@@ -10,26 +11,26 @@ namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Handles the calls that a stopping silo makes to the lock, lease and configuration grains. Waits end, because the
-/// silo waits for their callers. The last silo executes releases and withdrawals itself, because Orleans can no longer
-/// place a grain.
+/// silo waits for their callers. The silo executes renewals, releases and withdrawals itself, because Orleans can place
+/// no grain once all silos are stopping.
 /// </summary>
 /// <remarks>This class is not a call filter, because any filter slows down all calls of the application.</remarks>
-internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, IServiceProvider services, CancellationToken stopping) : IGrainReferenceRuntime
+internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, IServiceProvider services, SiloStoppingSignal stopping) : IGrainReferenceRuntime
 {
     private IGrainGateway Gateway => services.GetRequiredService<IGrainGateway>();
 
-    private bool IsLastSilo => services.GetRequiredService<ISiloStatusOracle>() is var silos && silos.GetActiveSilos().All(silos.SiloAddress.Equals);
+    private bool HasSuccessor => services.GetRequiredService<PeerHandover>().HasSuccessor;
 
     public static void AddTo(IServiceCollection services)
     {
         ServiceDescriptor inner = services.Last(service => service.ServiceType == typeof(IGrainReferenceRuntime));
         services.AddSingleton<IGrainReferenceRuntime>(provider => new StoppingSiloCallRouter(
             (IGrainReferenceRuntime)(inner.ImplementationFactory?.Invoke(provider) ?? ActivatorUtilities.CreateInstance(provider, inner.ImplementationType!)),
-            provider, provider.GetRequiredService<SiloStoppingSignal>().Token));
+            provider, provider.GetRequiredService<SiloStoppingSignal>()));
     }
 
     public ValueTask<T?> InvokeMethodAsync<T>(GrainReference reference, IInvokable request, InvokeMethodOptions options) =>
-        TryHandle(reference, request) is { } handling ? WithoutResultAsync<T>(handling) : orleans.InvokeMethodAsync<T>(reference, request, options);
+        TryHandle(reference, request) is { } handling ? ResultOfAsync<T>(handling) : orleans.InvokeMethodAsync<T>(reference, request, options);
 
     public ValueTask InvokeMethodAsync(GrainReference reference, IInvokable request, InvokeMethodOptions options) =>
         TryHandle(reference, request) is { } handling ? new(handling) : orleans.InvokeMethodAsync(reference, request, options);
@@ -38,43 +39,42 @@ internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, ISe
 
     public object Cast(IAddressable grain, Type interfaceType) => orleans.Cast(grain, interfaceType);
 
-    private static async ValueTask<T?> WithoutResultAsync<T>(Task handling)
+    private static async ValueTask<T?> ResultOfAsync<T>(Task handling)
     {
         await handling.ConfigureAwait(false);
-        return default;
+        return handling is Task<T> completed ? await completed.ConfigureAwait(false) : default;
     }
 
     private static Task Reject() =>
         Task.FromException(new CoordinatorGrainException(ErrorCode.Stopping, "Stopping. The caller's silo is stopping.") { IsFinal = true });
 
-    private static async Task RunLocallyAsync(Func<Task> cleanup)
+    private async Task RunLocallyAsync(Func<Task> cleanup)
     {
-        try
-        {
-            await Task.Run(cleanup).ConfigureAwait(false);
-        }
-        catch (CoordinatorGrainException e)
-        {
-            throw new CoordinatorGrainException(e.Code, e.Message) { IsFinal = true };
-        }
+        using PendingGrainCalls.Scope call = stopping.LocalCalls.Open();
+        await Task.Run(cleanup).ConfigureAwait(false);
     }
 
     /// <returns>The call, or null if Orleans delivers it.</returns>
     private Task? TryHandle(GrainReference grain, IInvokable call) =>
-        stopping.IsCancellationRequested && grain is ILockGrain or ILeaseGrain or IConfigurationGrain ? TryHandle(grain.GetPrimaryKeyString(), call) : null;
+        stopping.Token.IsCancellationRequested && grain is ILockGrain or ILeaseGrain or IConfigurationGrain
+            ? TryHandle(grain.GetPrimaryKeyString(), call)
+            : null;
 
     private Task? TryHandle(string name, IInvokable call) => (call.GetMethodName(), call.GetArgumentCount() > 0 ? call.GetArgument(0) : null) switch
     {
         (nameof(IConfigurationGrain.WaitForChangeAsync), _) => Reject(),
         // The first poll passes, so that a deactivating grain can still acquire a free lock.
         (_, LockRequest poll) when poll.RemainingWait < poll.Wait => Reject(),
-        _ when !IsLastSilo => null,
+        _ when stopping.CallersStopped.IsCancellationRequested => Reject(),
+        (nameof(ILockGrain.RenewAsync), LockGrant grant) => Task.Run(() => new ApiGrainRequestSender(Gateway, name).ForCleanup.RenewAsync(grant)),
+        (nameof(ILeaseGrain.RenewAsync), LeaseGrant grant) => Task.Run(() => new ApiGrainRequestSender(Gateway, name).ForCleanup.RenewAsync(grant)),
         (nameof(ILockGrain.ReleaseAsync), LockGrant grant) => RunLocallyAsync(() => new ApiGrainRequestSender(Gateway, name).ReleaseAsync(grant)),
         (nameof(ILeaseGrain.ReleaseAsync), LeaseGrant grant) => RunLocallyAsync(() => new ApiGrainRequestSender(Gateway, name).ReleaseAsync(grant)),
         (_, LockRequest { IsWithdrawal: true } request) => RunLocallyAsync(() => new LockAcquisition(Gateway, name, request).RunAsync(default)),
         (_, LeaseRequest { IsWithdrawal: true } request) => RunLocallyAsync(() => LeaseGrain.ExecuteAsync(Gateway, name, request)),
         (_, PutRequest { IsWithdrawal: true } request) => RunLocallyAsync(() => ConfigWriteSessionPool.PutAsync(Gateway, name, request)),
         (_, DeleteRequest { IsWithdrawal: true } request) => RunLocallyAsync(() => ConfigWriteSessionPool.DeleteAsync(Gateway, name, request)),
-        _ => Reject(),
+        // Other calls must pass the application's call filters, which can authorize them.
+        _ => HasSuccessor ? null : Reject(),
     };
 }

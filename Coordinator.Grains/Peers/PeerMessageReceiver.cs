@@ -1,0 +1,28 @@
+using Coordinator.Replica;
+
+namespace Coordinator.Grains;
+
+/// <summary>Passes the Raft messages of other silos to a local peer's inbox. This type is thread-safe.</summary>
+internal sealed class PeerMessageReceiver(OrleansRaftGroup group, HostedPeer peer)
+{
+    private readonly MessageReassembler _parts = new();
+
+    /// <returns>False if the message was dropped.</returns>
+    public bool TryDeliver(byte[] bytes)
+    {
+        if (EnvelopeCodec.Decode(bytes, out string? problem) is { } envelope && (problem = WrongAddress(envelope)) is null)
+            return peer.TryPost(envelope);
+        group.Dropped(peer.Key, problem!);
+        return false;
+    }
+
+    /// <returns>False if the part, or the message that it completes, was dropped.</returns>
+    public bool TryDeliverPart(long sender, long number, int part, int parts, byte[] bytes)
+    {
+        lock (_parts)
+            return peer.Runs && (_parts.Add(sender, number, part, parts, bytes) is not { } whole || TryDeliver(whole));
+    }
+
+    private string? WrongAddress(Envelope envelope) =>
+        envelope.Group == peer.Key.Group && envelope.To == peer.Key.Peer ? null : $"The message is addressed to peer {envelope.Group}/{envelope.To.Value}.";
+}
