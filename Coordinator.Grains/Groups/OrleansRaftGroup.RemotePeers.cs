@@ -146,16 +146,6 @@ internal sealed partial class OrleansRaftGroup
         await hosted.MoveAsync(silo);
     }
 
-    /// <summary>
-    /// Transfers leadership if the leader is local, and stops the peers. Call this method while the other peers are
-    /// still reachable (safety rule 26).
-    /// </summary>
-    public async Task StopPeersAsync()
-    {
-        await Hosted.TransferLeaderAsync(Options.HandOverTimeout);
-        await Task.WhenAll(HostedPeers.Select(hosted => hosted.DisposeAsync().AsTask()));
-    }
-
     private bool IsReportedLeader(PeerId leader, Term term)
     {
         if (FindHosted(leader)?.Loop is { } here)

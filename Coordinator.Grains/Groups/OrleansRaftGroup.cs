@@ -77,8 +77,10 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await Hosted.DisposeAsync();
-        await Task.WhenAll(HostedPeers.Select(hosted => hosted.DisposeAsync().AsTask()));
+        await StopPeersAsync();
     }
+
+    public Task StopPeersAsync() => Task.WhenAll(HostedPeers.Select(hosted => hosted.DisposeAsync().AsTask()));
 
     public HostedPeer? FindHosted(PeerId peer) => _hostedPeers.GetValueOrDefault(peer);
 
@@ -88,7 +90,11 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
         // An earlier activation of the peer may still be stopping. That is safe, because the new activation increments
         // the epoch, which makes the earlier activation's writes fail.
         var hosted = new HostedPeer(this, _storage, key, leave, move, _log);
-        _hostedPeers[key.Peer] = hosted;
+        HostedPeer? replaced;
+        lock (_publishing)
+            (replaced, _hostedPeers[key.Peer]) = (FindHosted(key.Peer), hosted);
+        // A peer that runs without a grain has no deactivation that stops it.
+        _ = replaced?.DisposeAsync().AsTask();
         hosted.Start();
         Moved(key.Peer);
         return hosted;

@@ -26,7 +26,8 @@ internal sealed class PeerGrainClient
     private volatile bool _isStopping;
 
     public PeerGrainClient(
-        IGrainFactory grains, SiloPeerReportClient services, OrleansRaftGroupList groups, PeerStorageLocations locations, OrleansGroupOptions options, ILogger log)
+        IGrainFactory grains, SiloPeerReportClient services, OrleansRaftGroupList groups, PeerStorageLocations locations, OrleansGroupOptions options,
+        ILogger log)
     {
         (_grains, _services, _groups, _locations, _membership, _log) = (grains, services, groups, locations, options.Membership, log);
         _sender = new PeerMessageSender(GrainOf, FindService, key => groups.FindHosted(key)?.Loop, CanAddress, log);

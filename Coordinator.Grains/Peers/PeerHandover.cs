@@ -80,13 +80,18 @@ internal sealed class PeerHandover(
     {
         lock (_gate)
         {
-            if (!Deactivating.IsCancellationRequested || !_needsPeers || !_handingOver.IsCompleted)
+            if (!peers.IsStopping || !_needsPeers)
                 return;
-            _handingOver = HandOverAsync();
-            if (!_handingOver.IsCompleted || !KeepsPeers || !StartsMissingPeers())
-                return;
-            foreach (PeerKey key in reports.FindUnreported())
-                groups[key.Group].StartHosting(key, leave: _ => { }, move: _ => { });
+            if (!DecideToKeepPeers())
+            {
+                if (Deactivating.IsCancellationRequested && _handingOver.IsCompleted)
+                    _handingOver = HandOverAsync();
+            }
+            else if (StartsMissingPeers())
+            {
+                foreach (PeerKey key in reports.FindUnreported())
+                    groups[key.Group].StartHosting(key, leave: _ => { }, move: _ => { });
+            }
         }
     }
 
@@ -106,18 +111,29 @@ internal sealed class PeerHandover(
             _needsPeers = false;
         await _handingOver;
         if (Deactivating.IsCancellationRequested)
-            await StopPeersAsync();
+            await StopPeersAsync(unless: () => false);
     }
 
-    private Task HandOverAsync()
+    private bool DecideToKeepPeers()
     {
-        bool keepsPeers = KeepsPeers;
-        foreach (OrleansRaftGroup group in groups)
-            group.PeersOutliveGrains = keepsPeers;
-        return keepsPeers ? Task.CompletedTask : StopPeersAsync();
+        lock (_gate)
+        {
+            bool keepsPeers = KeepsPeers;
+            foreach (OrleansRaftGroup group in groups)
+                group.PeersOutliveGrains = keepsPeers;
+            return keepsPeers;
+        }
     }
 
-    private Task StopPeersAsync() => Task.WhenAll(groups.Select(group => group.StopPeersAsync()));
+    // The successor can begin its own stop during the transfer of leadership.
+    private Task HandOverAsync() => DecideToKeepPeers() ? Task.CompletedTask : StopPeersAsync(unless: () => KeepsPeers);
+
+    private Task StopPeersAsync(Func<bool> unless) => Task.WhenAll(groups.Select(async group =>
+    {
+        await group.Hosted.TransferLeaderAsync(options.HandOverTimeout);
+        if (!unless())
+            await group.StopPeersAsync();
+    }));
 
     /// <summary>Chooses the first silo that needs peers, unless a starting silo is about to activate them.</summary>
     private bool StartsMissingPeers() =>

@@ -13,6 +13,8 @@ namespace Coordinator.Server.Orleans;
 internal sealed class GrainsSessionCloser(
     IServiceProvider services, PeerHandover handover, SiloStoppingSignal ending) : ILifecycleParticipant<ISiloLifecycle>
 {
+    public const int Stage = ServiceLifecycleStage.ApplicationServices + 1;
+
     // Grains use IGrainFactory, and the application's other services use IClusterClient. Both are resolved lazily,
     // because they are created together with the silo.
     private IEnumerable<IGrainFactory> Factories =>
@@ -21,7 +23,7 @@ internal sealed class GrainsSessionCloser(
     public void Participate(ISiloLifecycle lifecycle)
     {
         lifecycle.Subscribe(
-            nameof(GrainsSessionCloser), ServiceLifecycleStage.ApplicationServices + 1,
+            nameof(GrainsSessionCloser), Stage,
             _ =>
             {
                 foreach (IGrainFactory grains in Factories)
@@ -45,10 +47,9 @@ internal sealed class GrainsSessionCloser(
 
     private async Task CloseAsync(CancellationToken shutdownTimeout)
     {
-        Task released = ending.LocalCalls.DrainAsync(PendingGrainCalls.WaitTimeout);
         try
         {
-            await Task.WhenAll(Factories.Select(grains => grains.EndCoordinatorAsync()).Append(released)).WaitAsync(shutdownTimeout);
+            await Task.WhenAll(Factories.Select(grains => grains.EndCoordinatorAsync())).WaitAsync(shutdownTimeout);
         }
         catch (OperationCanceledException) when (shutdownTimeout.IsCancellationRequested)
         {

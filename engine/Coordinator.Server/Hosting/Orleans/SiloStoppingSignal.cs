@@ -1,5 +1,3 @@
-using Coordinator.Client.Orleans;
-
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
@@ -17,9 +15,6 @@ internal sealed class SiloStoppingSignal : IDisposable
 
     /// <summary>Canceled when the silo's grains have deactivated and its clients have closed their sessions.</summary>
     public CancellationToken CallersStopped { get; }
-
-    /// <summary>The calls that the <see cref="StoppingSiloCallRouter"/> is executing.</summary>
-    public PendingGrainCalls LocalCalls { get; } = new();
 
     public Task BeginAsync() => _begun.CancelAsync();
 

@@ -15,18 +15,23 @@ namespace Coordinator.Server.Orleans;
 /// no grain once all silos are stopping.
 /// </summary>
 /// <remarks>This class is not a call filter, because any filter slows down all calls of the application.</remarks>
-internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, IServiceProvider services, SiloStoppingSignal stopping) : IGrainReferenceRuntime
+internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, IServiceProvider services, SiloStoppingSignal stopping, PendingGrainCalls cleanups)
+    : IGrainReferenceRuntime
 {
     private IGrainGateway Gateway => services.GetRequiredService<IGrainGateway>();
 
-    private bool HasSuccessor => services.GetRequiredService<PeerHandover>().HasSuccessor;
+    // A silo without peers has no reports from the other silos.
+    private bool HasSuccessor => services.GetService<PeerHandover>()?.HasSuccessor
+        ?? (services.GetRequiredService<ISiloStatusOracle>() is var silos && !silos.GetActiveSilos().All(silos.SiloAddress.Equals));
 
     public static void AddTo(IServiceCollection services)
     {
+        PendingGrainCalls cleanups = new();
         ServiceDescriptor inner = services.Last(service => service.ServiceType == typeof(IGrainReferenceRuntime));
         services.AddSingleton<IGrainReferenceRuntime>(provider => new StoppingSiloCallRouter(
             (IGrainReferenceRuntime)(inner.ImplementationFactory?.Invoke(provider) ?? ActivatorUtilities.CreateInstance(provider, inner.ImplementationType!)),
-            provider, provider.GetRequiredService<SiloStoppingSignal>()));
+            provider, provider.GetRequiredService<SiloStoppingSignal>(), cleanups));
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(new CleanupWaiter(cleanups));
     }
 
     public ValueTask<T?> InvokeMethodAsync<T>(GrainReference reference, IInvokable request, InvokeMethodOptions options) =>
@@ -50,7 +55,7 @@ internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, ISe
 
     private async Task RunLocallyAsync(Func<Task> cleanup)
     {
-        using PendingGrainCalls.Scope call = stopping.LocalCalls.Open();
+        using PendingGrainCalls.Scope call = cleanups.Open();
         await Task.Run(cleanup).ConfigureAwait(false);
     }
 
@@ -77,4 +82,11 @@ internal sealed class StoppingSiloCallRouter(IGrainReferenceRuntime orleans, ISe
         // Other calls must pass the application's call filters, which can authorize them.
         _ => HasSuccessor ? null : Reject(),
     };
+
+    /// <summary>Delays the stop for releases that their callers no longer await.</summary>
+    private sealed class CleanupWaiter(PendingGrainCalls cleanups) : ILifecycleParticipant<ISiloLifecycle>
+    {
+        public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
+            nameof(StoppingSiloCallRouter), GrainsSessionCloser.Stage + 1, _ => Task.CompletedTask, _ => cleanups.DrainAsync(PendingGrainCalls.WaitTimeout));
+    }
 }
