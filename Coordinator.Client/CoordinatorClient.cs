@@ -117,6 +117,9 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     /// <summary>The simulated environment of a test, or <see langword="null"/> in production.</summary>
     internal ISimulatedClientPlatform? Platform => _groups?.Options.Platform;
 
+    internal ClientGroupRouter Router => _groups
+        ?? throw new InvalidOperationException("A mock of CoordinatorClient has no connection. Use a client of Coordinator.Testing instead.");
+
     /// <inheritdoc cref="CoordinatorClientOptions.IsOverGrains"/>
     internal bool IsOverGrains => _groups?.Options.IsOverGrains == true;
 

@@ -266,6 +266,19 @@ public sealed class CoordinatorClientOptions
     /// <summary>Creates a copy of these options that differs only in the TTL, which the caller has validated.</summary>
     internal CoordinatorClientOptions WithSessionTtl(TimeSpan ttl) => Copy([.. Endpoints], ttl, ClientName, IsSingleSession);
 
+    /// <summary>Creates a copy with the servers, transport and credentials of another client.</summary>
+    internal CoordinatorClientOptions WithConnectionOf(CoordinatorClientOptions other)
+    {
+        CoordinatorClientOptions copy = Copy([.. other.Endpoints], SessionTtl, ClientName, IsSingleSession);
+        (copy.Token, copy.TokenProvider, copy.ConfigureWebSocket) = (other.Token, other.TokenProvider, other.ConfigureWebSocket);
+        (copy.CertificateAuthority, copy.CertificateFingerprint) = (other.CertificateAuthority, other.CertificateFingerprint);
+        (copy.OpenSocket, copy.OpenRoute) = (other.OpenSocket, other.OpenRoute);
+        (copy.IsWithinProcess, copy.LocalServer) = (other.IsWithinProcess, other.LocalServer);
+        if (other.Platform is not null)
+            (copy.Platform, copy.TimeProvider, copy.StartThread) = (other.Platform, other.TimeProvider, other.StartThread);
+        return copy;
+    }
+
     private CoordinatorClientOptions Copy(string[] endpoints, TimeSpan sessionTtl, string clientName, bool isSingleSession) =>
         new()
         {

@@ -8,13 +8,13 @@ using ErrorCode = Coordinator.Contracts.ErrorCode;
 namespace Coordinator.Grains;
 
 /// <summary>The configuration API. A retried write returns the result of the first attempt.</summary>
-[StatelessWorker(1)]
+[StatelessWorker(1, removeIdleWorkers: false)]
 [Reentrant]
 [Immovable]
-[GrainType("coordinator.configuration")]
-internal sealed class ConfigurationGrain(IGrainGateway gateway) : Grain, IConfigurationGrain
+[GrainType(TypeName)]
+internal sealed class ConfigurationGrain(IGrainGateway gateway) : ApiGrain, IConfigurationGrain
 {
-    private string Name => this.GetPrimaryKeyString();
+    public const string TypeName = "coordinator.configuration";
 
     private ApiGrainRequestSender Requests => new(gateway, Name);
 

@@ -8,13 +8,13 @@ using ErrorCode = Coordinator.Contracts.ErrorCode;
 namespace Coordinator.Grains;
 
 /// <summary>The lease API. A lease needs no session, and its ID is its fencing token.</summary>
-[StatelessWorker(1)]
+[StatelessWorker(1, removeIdleWorkers: false)]
 [Reentrant]
 [Immovable]
-[GrainType("coordinator.lease")]
-internal sealed class LeaseGrain(IGrainGateway gateway) : Grain, ILeaseGrain
+[GrainType(TypeName)]
+internal sealed class LeaseGrain(IGrainGateway gateway) : ApiGrain, ILeaseGrain
 {
-    private string Name => this.GetPrimaryKeyString();
+    public const string TypeName = "coordinator.lease";
 
     private ApiGrainRequestSender Requests => new(gateway, Name);
 

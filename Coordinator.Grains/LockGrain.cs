@@ -7,13 +7,13 @@ using Orleans.Placement;
 namespace Coordinator.Grains;
 
 /// <summary>The lock API. Invariant: each grant has its own session.</summary>
-[StatelessWorker(1)]
+[StatelessWorker(1, removeIdleWorkers: false)]
 [Reentrant]
 [Immovable]
-[GrainType("coordinator.lock")]
-internal sealed class LockGrain(IGrainGateway gateway) : Grain, ILockGrain
+[GrainType(TypeName)]
+internal sealed class LockGrain(IGrainGateway gateway) : ApiGrain, ILockGrain
 {
-    private string Name => this.GetPrimaryKeyString();
+    public const string TypeName = "coordinator.lock";
 
     private ApiGrainRequestSender Requests => new(gateway, Name);
 

@@ -157,6 +157,8 @@ internal sealed partial class ClientStateMachine
         if (_quorum.End() is { } question)
             _operations.Close(question);
         _operations.OnDisconnected();
+        foreach (ClientOperation relayed in _operations.All.Where(operation => operation is RelayedOperation { Sends: > 0 }).ToArray())
+            Abandon(relayed, "The connection was closed.");
         foreach (Session session in _sessions)
             session.IsCreateOnWire = false;
     }

@@ -88,6 +88,11 @@ internal sealed partial class ClientStateMachine
                 cluster.Frame = new ClientFrame { CorrelationId = cluster.Id, Cluster = cluster.Request, TraceParent = cluster.TraceParent };
                 _operations.Add(cluster);
                 break;
+            case RelayedOperation relayed:
+                relayed.Frame = _operations.NewFrame(relayed);
+                relayed.Frame.MergeFrom(relayed.Body);
+                _operations.Add(relayed);
+                break;
             case AcquireOperation acquire:
                 _grants.BeginAcquire(acquire);
                 break;
@@ -141,7 +146,8 @@ internal sealed partial class ClientStateMachine
                 $"{problem} The change was sent and may or may not have been applied. It is safe to retry."),
             GrantUpdateOperation { IsDowngrade: true } => new CallResult.OutcomeUnknown(
                 $"{problem} The lock is now treated as shared, and the client completes the downgrade in the background."),
-            GrantUpdateOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
+            GrantUpdateOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 }
+                or RelayedOperation { Sends: > 0 } =>
                 new CallResult.OutcomeUnknown($"{problem} The request was sent and may or may not have been applied."),
             ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new CallResult.Released(),
             _ => new CallResult.TimedOut(problem, _connection.Rejection, _connection.IsReady),

@@ -29,6 +29,10 @@ internal sealed partial class ClientStateMachine
             case ServerFrame.BodyOneofCase.Welcome:
                 OnWelcome(frame.Welcome);
                 break;
+            case ServerFrame.BodyOneofCase.Command or ServerFrame.BodyOneofCase.KeepAlive or ServerFrame.BodyOneofCase.Failure
+                when _operations.FindSent(frame.CorrelationId) is RelayedOperation relayed:
+                OnRelayedResponse(relayed, frame);
+                break;
             case ServerFrame.BodyOneofCase.Command:
                 OnCommandResponse(frame.CorrelationId, frame.Command);
                 break;
@@ -177,6 +181,26 @@ internal sealed partial class ClientStateMachine
         _quorum.OnQuorumConfirmed();
         _cluster.Observe(response.Position);
         _leases.OnResponse(operation, response, result);
+    }
+
+    private void OnRelayedResponse(RelayedOperation operation, ServerFrame frame)
+    {
+        if (frame.Command?.Result is { Error: ErrorCode.Ok, Outcome: Outcome.Queued })
+            return;
+        _callers.Complete(operation, frame.Failure is { } failure ? new CallResult.Rejected(failure.Code, failure.Message) : new CallResult.Relayed(frame));
+        _operations.Close(operation);
+        ErrorCode code = frame.Command?.Result?.Error ?? frame.KeepAlive?.Error ?? frame.Failure?.Code ?? ErrorCode.Internal;
+        if (ErrorCodeClassifier.IsTransient(code))
+        {
+            OnRejection(code, frame.Command?.Message ?? "", frame.Command?.LeaderHint ?? "");
+            return;
+        }
+        _connection.OnSuccess();
+        if (frame.Command is not { } response)
+            return;
+        OnServed(response.LeaderHint);
+        _quorum.OnQuorumConfirmed();
+        _cluster.Observe(response.Position);
     }
 
     private void OnKeepAliveResponse(long correlationId, KeepAliveAnswer response)

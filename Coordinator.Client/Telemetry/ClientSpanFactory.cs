@@ -99,6 +99,7 @@ internal static class ClientSpanFactory
         GrantUpdateOperation holding => Enum.GetName(holding.Kind)!,
         QueryOperation query => Enum.GetName(query.Query.QueryCase)!,
         ClusterAdminOperation cluster => Enum.GetName(cluster.Request.RequestCase)!,
+        RelayedOperation relayed => relayed.Body.Command is { } command ? Enum.GetName(command.OperationCase)! : nameof(ClientFrame.KeepAlive),
         GroupCountOperation => "Greet",
         _ => operation.GetType().Name.Replace("Operation", "", StringComparison.Ordinal),
     };

@@ -25,8 +25,6 @@ internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name, 
     /// <summary>A sender for requests that free a resource, which a stopping silo still completes.</summary>
     public ApiGrainRequestSender ForCleanup => For(gateway, name, isCleanup: true);
 
-    private int Group => GroupOfName.Of(name, gateway.Groups);
-
     public static ApiGrainRequestSender For(IGrainGateway gateway, string name, bool isCleanup) =>
         new(gateway, name, isCleanup ? CancellationToken.None : null);
 
@@ -91,14 +89,14 @@ internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name, 
 
     /// <returns>False if the session has ended.</returns>
     public async Task<bool> KeepAliveAsync(long sessionId) =>
-        (await SendAsync(token => gateway.KeepAliveAsync(Group, sessionId, token), response => (response.Error, ""), [ErrorCode.SessionNotFound]))
+        (await SendAsync(token => gateway.KeepAliveAsync(name, sessionId, token), response => (response.Error, ""), [ErrorCode.SessionNotFound]))
         .Error == ErrorCode.Ok;
 
     public async Task<CommandResult> ExecuteAsync(Command command, params ErrorCode[] expected) =>
-        (await SendAsync(token => gateway.ExecuteAsync(Group, command.Clone(), token), response => (response.Result.Error, response.Message), expected)).Result;
+        (await SendAsync(token => gateway.ExecuteAsync(name, command.Clone(), token), response => (response.Result.Error, response.Message), expected)).Result;
 
     public Task<QueryAnswer> QueryAsync(Query query, params ErrorCode[] expected) =>
-        SendAsync(token => gateway.QueryAsync(Group, query.Clone(), token), response => (response.Error, response.Message), expected);
+        SendAsync(token => gateway.QueryAsync(name, query.Clone(), token), response => (response.Error, response.Message), expected);
 
     public async Task<GrantStatus> DescribeAsync(HoldingKind kind)
     {
@@ -128,7 +126,7 @@ internal sealed class ApiGrainRequestSender(IGrainGateway gateway, string name, 
                 isInDoubt |= code == ErrorCode.OutcomeUnknown;
                 failingSince ??= Stopwatch.GetTimestamp();
                 if (Stopwatch.GetElapsedTime(failingSince.Value) > (gateway.Stopping.IsCancellationRequested ? StoppingRetryTimeout : RetryTimeout))
-                    throw Failure(isInDoubt ? ErrorCode.OutcomeUnknown : code, $"{message} {gateway.NoticeOf(Group)}".Trim());
+                    throw Failure(isInDoubt ? ErrorCode.OutcomeUnknown : code, $"{message} {gateway.NoticeOf(name)}".Trim());
                 await Task.Delay(RetryDelay, token);
             }
         }

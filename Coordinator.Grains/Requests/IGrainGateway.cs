@@ -2,22 +2,20 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Grains;
 
-/// <summary>The server's checked gateway, with the identity that all grain callers share.</summary>
+/// <summary>Sends a request to the group of a name, with the identity that all grain callers share.</summary>
 internal interface IGrainGateway
 {
-    int Groups { get; }
-
     /// <summary>Canceled when the silo begins to stop. Waits must then end, because the silo waits for them.</summary>
     CancellationToken Stopping { get; }
 
-    /// <summary>Returns the reason why this silo does not serve a group normally, or null.</summary>
-    string? NoticeOf(int group);
+    /// <summary>Returns the reason why this silo does not serve a name normally, or null.</summary>
+    string? NoticeOf(string name);
 
-    Task<CommandAnswer> ExecuteAsync(int group, Command command, CancellationToken cancellationToken);
+    Task<CommandAnswer> ExecuteAsync(string name, Command command, CancellationToken cancellationToken);
 
-    Task<QueryAnswer> QueryAsync(int group, Query query, CancellationToken cancellationToken);
+    Task<QueryAnswer> QueryAsync(string name, Query query, CancellationToken cancellationToken);
 
-    Task<KeepAliveAnswer> KeepAliveAsync(int group, long sessionId, CancellationToken cancellationToken);
+    Task<KeepAliveAnswer> KeepAliveAsync(string name, long sessionId, CancellationToken cancellationToken);
 
     IAsyncEnumerable<WatchPage> WatchAsync(Watch watch, CancellationToken cancellationToken);
 }

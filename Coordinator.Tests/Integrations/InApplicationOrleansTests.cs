@@ -1,3 +1,4 @@
+using Coordinator.GrainApi;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Server.Hosts;
@@ -6,6 +7,7 @@ using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans;
 using Orleans.Hosting;
 using Orleans.Metadata;
 using Orleans.Runtime;
@@ -17,12 +19,13 @@ namespace Coordinator.Tests.Integrations;
 public sealed class InApplicationOrleansTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
-    public async Task The_two_silos_do_not_share_grain_types()
+    public async Task The_two_silos_share_only_the_API_grains()
     {
         HostApplicationBuilder builder = Builder();
-        builder.UseOrleans(silo => silo.UseLocalhostClustering(FreePort.Find(), gatewayPort: 0));
+        builder.UseOrleans(silo => silo.UseLocalhostClustering(FreePort.Find(), gatewayPort: 0).UseCoordinatorClient());
         IHost instance = await StartAsync(builder);
         await PutAsync(instance, "1");
+        Assert.NotNull(await instance.Services.GetRequiredService<IGrainFactory>().GetGrain<ILockGrain>("a").TryAcquireAsync(TimeSpan.FromMinutes(1)));
 
         var ours = (OrleansHost)instance.GetRunningHost()!;
         string[] coordinators = [.. new[] { typeof(RaftPeerGrain), typeof(GroupCatalogueGrain), typeof(ConnectionGrain) }.Select(type => type.FullName!)];

@@ -40,7 +40,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
             .Where(grain => grain.Key.ToString()!.StartsWith("coordinator.", StringComparison.Ordinal)
                 || grain.Key == GrainType.Create("account") || grain.Key == GrainType.Create("purse"))
             .Select(grain => grain.Value)];
-        Assert.Equal(8, grains.Length);
+        Assert.Equal(9, grains.Length);
         Assert.All(grains, grain => Assert.Contains(WellKnownGrainTypeProperties.Immovable, grain.Properties.Keys));
     }
 

@@ -62,18 +62,16 @@ public sealed class LockAcquisitionTests
         /// <summary>The number of the request before which all sessions expire.</summary>
         public int LateRequest { get; init; }
 
-        public int Groups => 1;
-
         public CancellationToken Stopping => CancellationToken.None;
 
-        public string? NoticeOf(int group) => null;
+        public string? NoticeOf(string name) => null;
 
-        public Task<CommandAnswer> ExecuteAsync(int group, Command command, CancellationToken cancellationToken) =>
+        public Task<CommandAnswer> ExecuteAsync(string name, Command command, CancellationToken cancellationToken) =>
             Task.FromResult(new CommandAnswer { Result = Receive().Apply(command).Result });
 
-        public Task<QueryAnswer> QueryAsync(int group, Query query, CancellationToken cancellationToken) => Task.FromResult(Receive().State.Query(query));
+        public Task<QueryAnswer> QueryAsync(string name, Query query, CancellationToken cancellationToken) => Task.FromResult(Receive().State.Query(query));
 
-        public Task<KeepAliveAnswer> KeepAliveAsync(int group, long sessionId, CancellationToken cancellationToken) => throw new NotSupportedException();
+        public Task<KeepAliveAnswer> KeepAliveAsync(string name, long sessionId, CancellationToken cancellationToken) => throw new NotSupportedException();
 
         public IAsyncEnumerable<WatchPage> WatchAsync(Watch watch, CancellationToken cancellationToken) => throw new NotSupportedException();
 

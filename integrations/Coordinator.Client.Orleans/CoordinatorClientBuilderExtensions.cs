@@ -1,3 +1,4 @@
+using Coordinator.Client.Connection;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.Hosting;
@@ -9,7 +10,8 @@ public static class CoordinatorClientBuilderExtensions
 {
     /// <summary>
     /// Registers the <see cref="CoordinatorClient"/> from <see cref="CoordinatorGrainExtensions.GetCoordinator"/> as a
-    /// singleton service. The Coordinator client's session ends when the Orleans client stops.
+    /// singleton service. The Coordinator client's session ends when the Orleans client stops. Coordinator
+    /// configuration sources that are added later also read from the silos, unless they specify a server.
     /// </summary>
     /// <param name="builder">The Orleans client builder.</param>
     /// <returns>The builder, so that calls can be chained.</returns>
@@ -19,6 +21,7 @@ public static class CoordinatorClientBuilderExtensions
         SharedClientOptionsResolver.AddTo(builder.Services);
         builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
         builder.Services.AddSingleton<ILifecycleParticipant<IClusterClientLifecycle>, OrleansClientSessionCloser>();
+        DefaultSettingsTransport.Set(builder.Configuration, client => new OrleansSettingsTransport(builder).Connect(client));
         return builder;
     }
 }

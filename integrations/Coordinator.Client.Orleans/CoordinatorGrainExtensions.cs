@@ -17,7 +17,8 @@ public static class CoordinatorGrainExtensions
 
     /// <summary>
     /// Gets the shared Coordinator client of a grain factory. The client communicates through grain calls, or in memory
-    /// in a silo that was configured with the package Coordinator.Hosting.Orleans.
+    /// in a silo that was configured with the package Coordinator.Hosting.Orleans. After <c>UseCoordinatorClient</c>,
+    /// the shared client is the application's registered client.
     /// </summary>
     /// <remarks>
     /// The client is created on first use and is shared by all users of the grain factory, so do not dispose it. If the
@@ -29,7 +30,7 @@ public static class CoordinatorGrainExtensions
     public static CoordinatorClient GetCoordinator(this IGrainFactory grains)
     {
         ArgumentNullException.ThrowIfNull(grains);
-        return Clients.GetValue(grains, made => made.CreateCoordinator(SharedClientOptionsResolver.Of(made)));
+        return Clients.GetValue(grains, made => RegisteredClientAccessor.Find(made) ?? made.CreateCoordinator(SharedClientOptionsResolver.Of(made)));
     }
 
     /// <summary>Creates a separate Coordinator client that communicates like the shared client.</summary>
@@ -42,10 +43,12 @@ public static class CoordinatorGrainExtensions
         ArgumentNullException.ThrowIfNull(grains);
         ArgumentNullException.ThrowIfNull(options);
         CoordinatorClientOptions own = options.Validated();
+        if (RegisteredClientAccessor.Find(grains) is { } registered)
+            return new CoordinatorClient(own.WithConnectionOf(registered.Router.Options));
         own.IsOverGrains = true;
         // The endpoint appears only in messages, where the default would suggest a network connection.
         if (options.Endpoints.Count == 0)
-            own.Endpoints[0] = "http://orleans-cluster";
+            own.Endpoints[0] = GrainCallMessageChannel.Endpoint;
         ILocalSiloChannelFactory? local = SharedClientOptionsResolver.ServicesOf(grains)?.GetService<ILocalSiloChannelFactory>();
         own.OpenSocket = (_, _, cancellationToken) => local?.TryOpenAsync(cancellationToken) ?? OpenSocketAsync(grains);
         return new CoordinatorClient(own);

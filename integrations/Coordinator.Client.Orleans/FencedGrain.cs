@@ -5,12 +5,14 @@ using Orleans.Placement;
 
 namespace Coordinator.Client.Orleans;
 
-/// <summary>A base class for grains that must have only one activation that writes state.</summary>
+/// <summary>A base class for grains that must have only one activation at a time.</summary>
 /// <remarks>
 /// <para>Orleans guarantees a single activation only while cluster membership is stable. This grain acquires a lock
-/// before its state is read, holds the lock while the grain is active, and deactivates when the lock is lost. The grain
-/// stores the lock's fencing token with its state. An old activation therefore cannot overwrite a newer activation's
-/// state, even before the old activation notices that its lock is lost.</para>
+/// before its state is read, holds the lock while the grain is active, and deactivates when the lock is lost. Pass
+/// <see cref="FencingToken"/> to the other resources that the grain writes to.</para>
+/// <para>A write that an earlier activation has already sent can still commit after this activation has read the state.
+/// To prevent that, write the state in <see cref="Grain.OnActivateAsync"/>. A Coordinator outage that outlasts the
+/// session TTL deactivates the grain, which loses any state that it has not written.</para>
 /// <para>As in any grain, awaits must continue on the grain's scheduler. For a grain with a single state, derive from
 /// <see cref="FencedGrain{T}"/> instead of <see cref="Grain{TGrainState}"/>.</para>
 /// </remarks>

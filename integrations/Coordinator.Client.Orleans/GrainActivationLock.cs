@@ -57,7 +57,14 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
         // The address contains the grain's key, which can be any text.
         if (ResourceName.LabelProblem(label) is not null)
             label = $"{context.Address.SiloAddress} {context.ActivationId}";
-        _lock = await _grains().GetCoordinator().Locks.AcquireAsync(
+        CoordinatorClient client = _grains().GetCoordinator();
+        // A client that was connected before waits for the hosting silos to return.
+        if (client.IsOverGrains && client.Router.Count == 0
+            && !await ServingSiloFinder.ExistsAsync(context.ActivationServices, ServingSiloFinder.ConnectionGrainType).ConfigureAwait(true))
+        {
+            throw new InvalidOperationException($"The fenced grain {context.GrainId} cannot acquire its lock. {ServingSiloFinder.NoHost}");
+        }
+        _lock = await client.Locks.AcquireAsync(
             name, new AcquireOptions { Wait = _timeout(), Label = label }, cancellationToken)
             .ConfigureAwait(true);
         _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} was lost."), null);

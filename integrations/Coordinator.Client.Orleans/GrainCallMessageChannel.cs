@@ -12,6 +12,9 @@ namespace Coordinator.Client.Orleans;
 /// </summary>
 internal sealed class GrainCallMessageChannel : IMessageChannel
 {
+    /// <summary>A placeholder address, which appears only in messages.</summary>
+    public const string Endpoint = "http://orleans-cluster";
+
     private readonly IGrainFactory _grains;
     private readonly PendingGrainCalls _calls;
     private readonly IConnectionGrain _grain;
@@ -25,7 +28,14 @@ internal sealed class GrainCallMessageChannel : IMessageChannel
     {
         _grains = grains;
         _calls = calls;
-        _grain = grains.GetGrain<IConnectionGrain>(Guid.NewGuid());
+        try
+        {
+            _grain = grains.GetGrain<IConnectionGrain>(Guid.NewGuid());
+        }
+        catch (ArgumentException e)
+        {
+            throw new IOException(ServingSiloFinder.NoHost, e);
+        }
         calls.Begin();
     }
 

@@ -1,7 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.Server.Instances;
-using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -41,7 +40,6 @@ internal static class InApplicationRegistration
         // The endpoint of MapCoordinator accepts the host names in the application's own AllowedHosts setting.
         services.AddInterfaceServices().Configure<IConfiguration>((options, built) => options.AllowedHosts =
             built["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts ? hosts : ["*"]);
-        GrainTypeFilter.HideFromApplication(services);
         services.AddCoordinatorClient();
         // Bind first, so that code takes precedence regardless of the order of the calls.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<CoordinatorClientOptions>>(provider => new ConfigureOptions<CoordinatorClientOptions>(

@@ -5,6 +5,7 @@ using Coordinator.Grains.Orleans;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans.Configuration;
 using Orleans.Hosting;
 using OrleansShop;
 
@@ -13,7 +14,7 @@ using OrleansShop;
 //   dotnet run -- --port 11112
 //   dotnet run -- --port 11113
 //   dotnet run
-// Kill or restart any silo. The till keeps its lock and its total, and the sales continue.
+// Kill or restart any silo. The till keeps its lock and its total, the sales continue, and one clock ticks.
 HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
 
 // Any clustering and storage providers work. This sample shares the Orleans tables that Coordinator creates.
@@ -27,7 +28,10 @@ if (builder.Configuration.GetValue<int?>("port") is { } port)
         .UseAdoNetClustering(options => (options.Invariant, options.ConnectionString) = (OrleansTables.Invariant, tables))
         .AddAdoNetGrainStorageAsDefault(options => (options.Invariant, options.ConnectionString) = (OrleansTables.Invariant, tables))
         .UseCoordinatorMembership()
+        .Configure<GrainCollectionOptions>(builder.Configuration.GetSection("Collection"))
+        .AddSingletonGrain<IClockGrain>("main")
         .UseCoordinator("shop"));
+    builder.Services.AddHostedService<DoorOpener>();
     builder.Configuration.AddCoordinator("app/");
 }
 else

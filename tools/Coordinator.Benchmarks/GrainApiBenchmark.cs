@@ -22,12 +22,13 @@ internal static class GrainApiBenchmark
 
     public static async Task<int> RunAsync(string[] args)
     {
-        if (NumberOption.Seconds.Parse("grains", args) is not { } seconds)
+        bool measuresNames = args is ["names", ..];
+        if (NumberOption.Seconds.Parse("grains", measuresNames ? args[1..] : args) is not { } seconds)
             return 2;
-        return await StopSignals.RunAsync(stopped => RunAsync(seconds, stopped));
+        return await StopSignals.RunAsync(stopped => RunAsync(seconds, measuresNames, stopped));
     }
 
-    private static async Task RunAsync(int seconds, CancellationToken stopped)
+    private static async Task RunAsync(int seconds, bool measuresNames, CancellationToken stopped)
     {
         Console.WriteLine(MachineDescription.Description);
         await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
@@ -58,12 +59,43 @@ internal static class GrainApiBenchmark
             Console.WriteLine($"{phase,-8} {workers,7} {ofClient,15:N0} {ofGrain,15:N0} {ofGrain / ofClient,7:F2}");
         }
 
-        Console.WriteLine($"{"phase",-8} {"workers",7} {"client locks/s",15} {"grain locks/s",15} {"ratio",7}");
-        for (int step = 0; step < WarmUpSteps; step++)
-            await CompareAsync(step == 0 ? "cold" : "warm-up", workers: 100, WarmUpStepSeconds);
-        await CompareAsync("warm", workers: 100, seconds);
-        await CompareAsync("warm", workers: 1, seconds);
+        if (measuresNames)
+        {
+            await MeasureNamesAsync(UseGrainAsync, seconds, stopped);
+        }
+        else
+        {
+            Console.WriteLine($"{"phase",-8} {"workers",7} {"client locks/s",15} {"grain locks/s",15} {"ratio",7}");
+            for (int step = 0; step < WarmUpSteps; step++)
+                await CompareAsync(step == 0 ? "cold" : "warm-up", workers: 100, WarmUpStepSeconds);
+            await CompareAsync("warm", workers: 100, seconds);
+            await CompareAsync("warm", workers: 1, seconds);
+        }
         await host.StopAsync(CancellationToken.None);
+    }
+
+    /// <summary>Compares locks on 100 names with locks that each have a new name.</summary>
+    /// <param name="seconds">The pause before the memory is measured.</param>
+    private static async Task MeasureNamesAsync(Func<string, Task> acquireAndRelease, int seconds, CancellationToken stopped)
+    {
+        const int Workers = 100, Locks = 30_000;
+        Console.WriteLine($"{"names",-8} {"locks/s",10} {"CPU us/lock",12} {"retained bytes/lock",20} {"timers",8}");
+        foreach (string phase in (string[])["warm-up", "warm-up", "repeated", "new", "new"])
+        {
+            string prefix = phase == "new" ? $"bench/{Guid.NewGuid():N}" : "bench";
+            long bytes = GC.GetTotalMemory(forceFullCollection: true), startedAt = Stopwatch.GetTimestamp();
+            TimeSpan cpu = Environment.CpuUsage.TotalTime;
+            await Task.WhenAll(Enumerable.Range(0, Workers).Select(async worker =>
+            {
+                for (int number = worker; number < Locks; number += Workers)
+                    await acquireAndRelease($"{prefix}/{(phase == "new" ? number : worker)}");
+            }));
+            double rate = Locks / Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
+            await Task.Delay(TimeSpan.FromSeconds(seconds), stopped);
+            cpu = Environment.CpuUsage.TotalTime - cpu;
+            bytes = GC.GetTotalMemory(forceFullCollection: true) - bytes;
+            Console.WriteLine($"{phase,-8} {rate,10:N0} {cpu.TotalMicroseconds / Locks,12:N0} {bytes / Locks,20:N0} {Timer.ActiveCount,8:N0}");
+        }
     }
 
     private static async Task<double> MeasureAsync(Func<string, Task> acquireAndRelease, int workers, TimeSpan duration)

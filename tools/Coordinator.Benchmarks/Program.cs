@@ -109,6 +109,7 @@ static int Usage()
           instances [--seconds N]                  lock latency on an application's second instance, with direct connections and
                                                    through the database
           grains [--seconds N]                     rate of the lock grain and of the client in an application's silo, with 1 and 100 workers
+          grains names [--seconds N]               CPU time of the lock grain with repeated and new names, and the memory left after N seconds
           soak DEPLOYMENT [--minutes N]            memory, threads, handles, table sizes, WAL rate and latency during N minutes (default 60)
                                                    of mixed load, for in-application or servers, and the database cost of idling and locks
           micro                                    time and allocations of single core operations in memory, measured with

@@ -45,6 +45,9 @@ internal abstract record CallResult
     /// <summary>The group's response to an administrative request, which can be a rejection.</summary>
     public sealed record Administered(ClusterAnswer Response) : CallResult;
 
+    /// <summary>The response to a <see cref="RelayedOperation"/>, which can be a transient rejection.</summary>
+    public sealed record Relayed(ServerFrame Response) : CallResult;
+
     /// <summary>The response to a query.</summary>
     /// <param name="ClusterId">
     /// The ID of the responding cluster, or an empty string if the server did not report it.

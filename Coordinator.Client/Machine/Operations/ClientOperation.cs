@@ -118,6 +118,9 @@ internal sealed class QueryOperation(Query query) : ClientOperation
     /// <summary>Whether the query is a health probe, which is exempt from the limit on open requests.</summary>
     public bool IsProbe { get; init; }
 
+    /// <summary>Whether only the server limits the query, as it does a <see cref="RelayedOperation"/>.</summary>
+    public bool IsRelayed { get; init; }
+
     /// <summary>
     /// Whether the query is the client's internal check that the server can reach a quorum. That check has a separate
     /// timeout.
@@ -132,7 +135,7 @@ internal sealed class QueryOperation(Query query) : ClientOperation
 
     public override bool ExpectsPromptResponse => !IsQuorumCheck;
 
-    public override bool BypassesRequestLimit => IsProbe;
+    public override bool BypassesRequestLimit => IsProbe || IsRelayed;
 
     // A caller might read a key to learn whether an abandoned write was applied. A linearizable read must therefore
     // wait until the outcome of that write is final.

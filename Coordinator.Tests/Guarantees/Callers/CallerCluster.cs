@@ -1,6 +1,7 @@
 using System.Net;
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
+using Coordinator.Hosting;
 using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Postgres;
 using Coordinator.Tests.Silo;
@@ -12,6 +13,7 @@ namespace Coordinator.Tests.Guarantees.Callers;
 public sealed class CallerCluster : IAsyncLifetime
 {
     private HttpTestSilo _web = null!;
+    private LocalSiloHost _clientSilo = null!;
 
     /// <summary>Creates a caller of each API, whose grants have the given TTL. Add every new API here.</summary>
     internal static IReadOnlyDictionary<string, Func<CallerCluster, TimeSpan, Task<ILockCaller>>> Adapters { get; } =
@@ -21,6 +23,7 @@ public sealed class CallerCluster : IAsyncLifetime
             ["HTTP"] = (cluster, ttl) => Task.FromResult<ILockCaller>(new HttpCaller(cluster.Listener, ttl)),
             ["DistributedLock"] = (cluster, ttl) => Task.FromResult<ILockCaller>(new DistributedLockCaller(cluster.Listener, ttl)),
             ["grain"] = (cluster, ttl) => Task.FromResult<ILockCaller>(new GrainCaller(cluster.Silo.Grains, ttl)),
+            ["grain with a client"] = (cluster, ttl) => Task.FromResult<ILockCaller>(new GrainCaller(cluster._clientSilo.Grains, ttl)),
         };
 
     internal PostgresServer Database { get; } = new();
@@ -40,6 +43,8 @@ public sealed class CallerCluster : IAsyncLifetime
             silo => silo.AddOutgoingGrainCallFilter<GrainCallFaults>());
         await UntilAsync(() => Silo.Groups.IsReady);
         _web = await HttpTestSilo.StartAsync(Silo.Groups.Gateways);
+        _clientSilo = await LocalSiloHost.StartAsync(silo => silo.UseCoordinatorClient().AddOutgoingGrainCallFilter<GrainCallFaults>()
+            .Services.AddCoordinatorClient(client => client.Endpoints.Add(_web.Address.ToString())));
         TimeSpan timeout = TimeSpan.FromMinutes(2);
         Observer = new(new CoordinatorClientOptions { Endpoints = [_web.Address.ToString()], SessionTtl = timeout, RequestTimeout = timeout });
     }
@@ -47,6 +52,7 @@ public sealed class CallerCluster : IAsyncLifetime
     public async Task DisposeAsync()
     {
         await Observer.DisposeAsync();
+        await _clientSilo.DisposeAsync();
         await _web.DisposeAsync();
         await Silo.DisposeAsync();
         await Database.DisposeAsync();

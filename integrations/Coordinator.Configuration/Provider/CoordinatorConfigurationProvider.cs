@@ -82,6 +82,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             e => ConfigurationProviderLogMessages.ReleasesNotRead(_log, prefix, e.Message));
     }
 
+    /// <summary>The <see cref="DefaultSettingsTransport"/> that this provider owns, if any.</summary>
+    public IDisposable? Transport { get; init; }
+
     /// <summary>The revision up to which all changes have been applied.</summary>
     public long Revision => Interlocked.Read(ref _revision);
 
@@ -130,6 +133,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             _exit.End();
         _stopping.Cancel();
         _client.Dispose();
+        Transport?.Dispose();
         // The token source is not disposed, because background tasks may still use it.
     }
 
@@ -239,7 +243,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             _timeout.Renew(_endpoints);
             string hint = _clientOptions.Endpoints.Count > 0 ? ""
                 : "That is the default endpoint. If this application hosts Coordinator, add this source after AddCoordinator(\"connection name\") "
-                + "or the silo's UseCoordinator(\"connection name\"). ";
+                + "or the silo's UseCoordinator(\"connection name\"). In an Orleans client, add it after builder.UseOrleansClient. ";
             throw new InvalidOperationException(
                 $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {DurationFormat.Of(_options.StartTimeout)}. {hint}"
                 + $"{reason.Message}{noCopy} To start the application without them, set {nameof(CoordinatorConfigurationOptions.Optional)} to true.",

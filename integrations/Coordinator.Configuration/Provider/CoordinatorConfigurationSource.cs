@@ -34,7 +34,10 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
             own.Check();
             InApplicationClusterAccessor.Connect(client, own.Open);
         }
-        return new CoordinatorConfigurationProvider(prefix, options, client, StartupWaitBudget.Of(builder), own);
+        IDisposable? transport = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection
+            ? DefaultSettingsTransport.TryConnect(builder, client)
+            : null;
+        return new CoordinatorConfigurationProvider(prefix, options, client, StartupWaitBudget.Of(builder), own) { Transport = transport };
     }
 
     private IReadOnlyList<string> ReadSection(IConfigurationBuilder builder, CoordinatorClientOptions client)

@@ -177,6 +177,8 @@ internal sealed class WireRequestHandler(
             response.Query = await gateway.QueryAsync(frame.Group, frame.Query, caller, abandoned, isCounted: isFirst, begunAt: begunAt);
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Cluster)
             response.Cluster = await gateway.AdministerAsync(frame.Cluster, caller, abandoned);
+        else if (frame.KeepAlive.SkipSubscription)
+            response.KeepAlive = await gateway.KeepAliveAsync(frame.Group, frame.KeepAlive.SessionId, caller, abandoned);
         else
             response.KeepAlive = await KeepAliveAsync((frame.Group, frame.KeepAlive.SessionId), abandoned);
         return response;

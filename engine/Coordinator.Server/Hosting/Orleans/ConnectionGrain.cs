@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net.WebSockets;
 using Coordinator.Client.Connection;
+using Coordinator.Client.Orleans;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Orleans;
 using Coordinator.Grains;
@@ -27,7 +28,7 @@ namespace Coordinator.Server.Orleans;
 [Reentrant]
 [Immovable]
 [PreferLocalPlacement]
-[GrainType("coordinator.connection")]
+[GrainType(ServingSiloFinder.ConnectionGrainType)]
 internal sealed class ConnectionGrain(
     IReadOnlyList<GroupGateway> gateways, ClusterIdentity cluster, IOptions<HttpInterfaceOptions> options, SiloStoppingSignal ending,
     IClusterMembershipService membership, ILoggerFactory logs)

@@ -57,12 +57,17 @@ public static class CoordinatorSiloBuilderExtensions
         return AddGrains(builder, tables: null, membership: null);
     }
 
+    internal static void AddFencedStateSerializers(IServiceCollection services)
+    {
+        services.AddSingleton<ITypeConverter, LegacyTypeNameResolver>();
+        services.PostConfigureAll<OrleansJsonSerializerOptions>(LegacyTypeNameWriter.Write);
+        services.PostConfigureAll<SystemTextJsonGrainStorageSerializerOptions>(
+            json => json.JsonSerializerOptions.Converters.Add(new FencedStateJsonConverter()));
+    }
+
     private static ISiloBuilder AddGrains(ISiloBuilder builder, ConnectionSource? tables, MembershipStoreLocator? membership)
     {
-        builder.Services.AddSingleton<ITypeConverter, LegacyTypeNameResolver>();
-        builder.Services.PostConfigureAll<OrleansJsonSerializerOptions>(LegacyTypeNameWriter.Write);
-        builder.Services.PostConfigureAll<SystemTextJsonGrainStorageSerializerOptions>(
-            json => json.JsonSerializerOptions.Converters.Add(new FencedStateJsonConverter()));
+        AddFencedStateSerializers(builder.Services);
         builder.Services.AddSingleton<SiloStoppingSignal>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, GrainsSessionCloser>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, EncryptionKeyIdInitializer>();

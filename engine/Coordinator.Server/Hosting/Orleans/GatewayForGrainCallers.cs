@@ -13,21 +13,21 @@ internal sealed class GatewayForGrainCallers(
 {
     private readonly ValidatingGateway _gateway = new(groups, options.Value, logs.CreateLogger("Coordinator.Silo.Orleans"));
 
-    public int Groups => _gateway.Groups;
-
     public CancellationToken Stopping => ending.Token;
 
-    public string? NoticeOf(int group) => groups[group].GetStatus().Notice;
+    public string? NoticeOf(string name) => groups[GroupOf(name)].GetStatus().Notice;
 
-    public Task<CommandAnswer> ExecuteAsync(int group, Command command, CancellationToken cancellationToken) =>
-        _gateway.ExecuteAsync(group, command, Caller.Orleans, cancellationToken);
+    public Task<CommandAnswer> ExecuteAsync(string name, Command command, CancellationToken cancellationToken) =>
+        _gateway.ExecuteAsync(GroupOf(name), command, Caller.Orleans, cancellationToken);
 
-    public Task<QueryAnswer> QueryAsync(int group, Query query, CancellationToken cancellationToken) =>
-        _gateway.QueryAsync(group, query, Caller.Orleans, cancellationToken);
+    public Task<QueryAnswer> QueryAsync(string name, Query query, CancellationToken cancellationToken) =>
+        _gateway.QueryAsync(GroupOf(name), query, Caller.Orleans, cancellationToken);
 
-    public Task<KeepAliveAnswer> KeepAliveAsync(int group, long sessionId, CancellationToken cancellationToken) =>
-        _gateway.KeepAliveAsync(group, sessionId, Caller.Orleans, cancellationToken);
+    public Task<KeepAliveAnswer> KeepAliveAsync(string name, long sessionId, CancellationToken cancellationToken) =>
+        _gateway.KeepAliveAsync(GroupOf(name), sessionId, Caller.Orleans, cancellationToken);
 
     public IAsyncEnumerable<WatchPage> WatchAsync(Watch watch, CancellationToken cancellationToken) =>
         _gateway.WatchAsync(requestedGroup: null, watch, Caller.Orleans, cancellationToken);
+
+    private int GroupOf(string name) => GroupOfName.Of(name, _gateway.Groups);
 }

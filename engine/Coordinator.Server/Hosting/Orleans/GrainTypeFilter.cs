@@ -1,28 +1,40 @@
+using System.Reflection;
+using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Server.Orleans;
 using Orleans.Configuration;
+using Orleans.Serialization.Configuration;
+
+[assembly: TypeManifestProvider(typeof(GrainTypeFilter))]
 
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Separates the grain types of two silos in one process. Orleans offers every grain type of the process to each silo.
+/// Limits a silo to the grain types that it can serve. By default, a silo offers every grain type of its process.
 /// </summary>
-internal static class GrainTypeFilter
+/// <remarks>
+/// Orleans finds this class through an assembly attribute, so it also runs in a silo that never registers Coordinator.
+/// Unlike a placement strategy or filter, a missing type is understood by every other silo, of any version.
+/// </remarks>
+internal sealed class GrainTypeFilter(IServiceProvider services) : ITypeManifestProvider
 {
-    /// <summary>
-    /// Removes Coordinator's grains from the application's own silo, unless that silo hosts peers too.
-    /// </summary>
-    public static void HideFromApplication(IServiceCollection services) =>
-        services.AddOptions<GrainTypeOptions>().PostConfigure<IServiceProvider>((types, provider) =>
-        {
-            if (provider.GetService<OrleansGroupOptions>() is not null)
-                return;
-            types.Classes.RemoveWhere(IsOurs);
-            types.Interfaces.RemoveWhere(IsOurs);
-        });
+    private static readonly Assembly[] Ours = [typeof(GrainTypeFilter).Assembly, typeof(OrleansGroups).Assembly];
 
     /// <summary>Removes the application's grains from Coordinator's silo.</summary>
     public static void RemoveForeign(GrainTypeOptions types) => types.Classes.RemoveWhere(type =>
-        !IsOurs(type) && !type.Assembly.GetName().Name!.StartsWith("Orleans.", StringComparison.Ordinal));
+        !Ours.Contains(type.Assembly) && !type.Assembly.GetName().Name!.StartsWith("Orleans.", StringComparison.Ordinal));
 
-    private static bool IsOurs(Type type) => type.Assembly == typeof(GrainTypeFilter).Assembly || type.Assembly == typeof(OrleansGroups).Assembly;
+    public void Configure(TypeManifestOptions options)
+    {
+        if (services.GetService<IServiceProviderIsService>() is not { } registered || registered.IsService(typeof(OrleansGroupOptions)))
+            return;
+        // Providers run in any order, but a generated provider adds its types only once. Run those providers now.
+        foreach (TypeManifestProviderAttribute provider in Ours.SelectMany(assembly => assembly.GetCustomAttributes<TypeManifestProviderAttribute>()))
+        {
+            if (provider.ProviderType != typeof(GrainTypeFilter))
+                ((ITypeManifestProvider)ActivatorUtilities.CreateInstance(services, provider.ProviderType)).Configure(options);
+        }
+        Type served = registered.IsService(typeof(IGrainGateway)) ? typeof(ApiGrain) : typeof(FallbackApiGrain);
+        options.InterfaceImplementations.RemoveWhere(type => Ours.Contains(type.Assembly) && !type.IsAssignableTo(served));
+    }
 }

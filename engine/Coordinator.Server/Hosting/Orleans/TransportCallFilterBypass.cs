@@ -21,8 +21,8 @@ internal static class TransportCallFilterBypass
     }
 
     // The namespace is fixed, because it is part of the interface IDs that Orleans sends.
-    private static bool IsTransport(IGrainCallContext call) =>
-        call.Request.GetInterfaceType() is { } type && (type == typeof(IConnectionGrain) || type.Namespace == "Coordinator.Grains.Orleans");
+    private static bool IsTransport(IGrainCallContext call) => call.Request.GetInterfaceType() is { } type
+        && (type == typeof(IConnectionGrain) || type.Namespace == "Coordinator.Grains.Orleans" || ActivationProbe.Matches(call.Request));
 
     private sealed class IncomingBypass : IIncomingGrainCallFilter
     {

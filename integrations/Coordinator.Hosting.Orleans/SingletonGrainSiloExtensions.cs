@@ -1,0 +1,74 @@
+using Coordinator.Client.Orleans;
+using Coordinator.Hosting;
+using Coordinator.Hosting.Orleans;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Orleans.Hosting;
+
+/// <summary>Provides extension methods that keep a grain active on exactly one silo.</summary>
+public static class SingletonGrainSiloExtensions
+{
+    /// <summary>Keeps a fenced grain active on exactly one silo.</summary>
+    /// <remarks>
+    /// The grain starts without a caller, is not collected, and is activated again after a failure, a deployment or an
+    /// outage. Its class must derive from <see cref="FencedGrain"/> or <see cref="FencedGrain{T}"/>. Make the same call
+    /// in every silo, together with <c>UseCoordinator</c> or <c>UseCoordinatorClient</c>.
+    /// </remarks>
+    /// <typeparam name="TGrain">The grain interface.</typeparam>
+    /// <param name="builder">The silo builder.</param>
+    /// <param name="key">The grain key.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentException">The type is not an interface, or the key is an empty string.</exception>
+    public static ISiloBuilder AddSingletonGrain<TGrain>(this ISiloBuilder builder, string key) where TGrain : IGrainWithStringKey
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(key);
+        return Add(builder, typeof(TGrain), IdSpan.Create(key));
+    }
+
+    /// <inheritdoc cref="AddSingletonGrain{TGrain}(ISiloBuilder, string)"/>
+    public static ISiloBuilder AddSingletonGrain<TGrain>(this ISiloBuilder builder, long key) where TGrain : IGrainWithIntegerKey =>
+        Add(builder, typeof(TGrain), GrainIdKeyExtensions.CreateIntegerKey(key));
+
+    /// <inheritdoc cref="AddSingletonGrain{TGrain}(ISiloBuilder, string)"/>
+    public static ISiloBuilder AddSingletonGrain<TGrain>(this ISiloBuilder builder, Guid key) where TGrain : IGrainWithGuidKey =>
+        Add(builder, typeof(TGrain), GrainIdKeyExtensions.CreateGuidKey(key));
+
+    private static ISiloBuilder Add(ISiloBuilder builder, Type grain, IdSpan key)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        if (!grain.IsInterface)
+            throw new ArgumentException($"AddSingletonGrain needs the grain's interface, but {grain} is a class.");
+        IServiceCollection services = builder.Services;
+        string name = GrainLockName.Of(GrainId.Create(GrainType.Create($"singleton/{grain}"), key));
+        if (services.Any(service => service.ServiceType == typeof(SingletonGrainDefinition) && name.Equals(service.ServiceKey)))
+            return builder;
+        services.AddKeyedSingleton(name, new SingletonGrainDefinition(grains => (IGrain)grains.GetGrain(grain, key)));
+        services.AddSingleton<IConfigurationValidator>(provider => new Validator(grain, provider.GetRequiredService<IOptions<GrainTypeOptions>>()));
+        // With two leaders, the grain's return never waits for the leadership of a dead silo to expire.
+        services.AddLeaderService<SingletonGrainActivator>(name, options => (options.Leaders, options.MaxRetryDelay) = (2, TimeSpan.FromSeconds(5)));
+        return builder;
+    }
+
+    private sealed class Validator(Type grain, IOptions<GrainTypeOptions> types) : IConfigurationValidator
+    {
+        public void ValidateConfiguration()
+        {
+            if (types.Value.Classes.FirstOrDefault(type => Implements(type) && !IsFenced(type)) is { } unfenced)
+            {
+                throw new OrleansConfigurationException(
+                    $"The singleton grain {unfenced} must derive from FencedGrain or FencedGrain<T>. Otherwise, a failure could activate it twice.");
+            }
+        }
+
+        private static Type DefinitionOf(Type type) => type.IsGenericType ? type.GetGenericTypeDefinition() : type;
+
+        private static bool IsFenced(Type? type) =>
+            type is not null && (type == typeof(FencedGrain) || DefinitionOf(type) == typeof(FencedGrain<>) || IsFenced(type.BaseType));
+
+        private bool Implements(Type type) =>
+            type.IsGenericType ? type.GetInterfaces().Select(DefinitionOf).Contains(DefinitionOf(grain)) : type.IsAssignableTo(grain);
+    }
+}
