@@ -209,6 +209,9 @@ public partial class CoordinatorConfiguration
     /// <summary>Receives the warnings about unencrypted secrets. If it is null, they are logged.</summary>
     internal Action<string>? SecretWarned { get; set; }
 
+    /// <summary>Receives the warnings about feature flags. If it is null, they are logged.</summary>
+    internal Action<string>? FlagWarned { get; set; }
+
     internal ILoggerFactory? LoggerFactory => _groups.Options.LoggerFactory;
 
     internal async Task<CommandAnswer> WriteAsync(Command command, GroupRoutingKey scope, CancellationToken cancellationToken)
@@ -221,7 +224,9 @@ public partial class CoordinatorConfiguration
             CommandAnswer response = ((CallResult.Responded)completion).Response;
             ErrorCode error = response.Result?.Error ?? ErrorCode.Internal;
             if (response.SecretWarning.Length > 0)
-                Warn(response.SecretWarning);
+                Warn(response.SecretWarning, SecretWarned, ClientLog.SecretNotEncrypted);
+            if (response.FlagWarning.Length > 0)
+                Warn(response.FlagWarning, FlagWarned, ClientLog.FlagNotSwitched);
             if (error is ErrorCode.Ok or ErrorCode.KeyNotFound)
                 return response;
             // A server waits only 2 s for the instances, and an instance's first validation can take longer. The write
@@ -236,12 +241,12 @@ public partial class CoordinatorConfiguration
         }
     }
 
-    private void Warn(string warning)
+    private void Warn(string warning, Action<string>? warned, Action<ILogger, string> log)
     {
-        if (SecretWarned is { } warned)
+        if (warned is not null)
             warned(warning);
         else if (LoggerFactory is { } loggers)
-            ClientLog.SecretNotEncrypted(loggers.CreateLogger(ClientLog.Category), warning);
+            log(loggers.CreateLogger(ClientLog.Category), warning);
     }
 
     private static PutOptions WithContentType(PutOptions? options, string contentType) =>

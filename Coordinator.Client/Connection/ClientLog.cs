@@ -135,6 +135,9 @@ internal static partial class ClientLog
     [LoggerMessage(4570, LogLevel.Warning, "This client wrote a secret that is not encrypted. {Warning}")]
     public static partial void SecretNotEncrypted(ILogger log, string warning);
 
+    [LoggerMessage(4575, LogLevel.Warning, "This client wrote a key that might not switch the intended feature flag. {Warning}")]
+    public static partial void FlagNotSwitched(ILogger log, string warning);
+
     [LoggerMessage(4090, LogLevel.Critical, "The client stopped because of an internal error")]
     public static partial void Faulted(ILogger log, Exception fault);
 }

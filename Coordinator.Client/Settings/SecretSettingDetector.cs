@@ -1,4 +1,7 @@
+using System.Text;
 using System.Text.RegularExpressions;
+using Coordinator.Client.Settings.Values;
+using Coordinator.Contracts.Settings;
 
 namespace Coordinator.Client.Settings;
 
@@ -17,14 +20,19 @@ internal static partial class SecretSettingDetector
     /// <inheritdoc cref="IsMasked(string, string?, bool)"/>
     public static bool IsMasked(Contracts.ConfigEntry entry) => IsMasked(entry.Key, TextDecoder.Decode(entry.Value.Span), entry.Secret);
 
-    public static bool Holds(string key, string? value) =>
-        IsSecret(key) || (value is not null && (Credential().IsMatch(value) || NameInValue().Matches(value).Any(name => IsSecret(name.Value))));
+    public static bool Holds(string key, string? value) => IsSecret(key) || PathsOf(key, value).Any(IsSecret)
+        || (value is not null && (Credential().IsMatch(value) || NameInValue().Matches(value).Any(name => IsSecret(name.Value))));
 
     /// <summary>
     /// Returns whether a file contains a Kubernetes Secret. Its values are secret whatever their names are, and its
     /// annotations can repeat them.
     /// </summary>
     public static bool HasKubernetesSecret(string file) => SecretKind().IsMatch(file);
+
+    private static IEnumerable<string> PathsOf(string key, string? value) => value is not null && ParsedConfigEntry.MayBeJson(value)
+        && ParsedConfigEntry.Read(new ConfigEntry { Key = key, Value = Encoding.UTF8.GetBytes(value) }, SettingPath.OfWholeKey(key), out _) is { } parsed
+            ? parsed.Settings.Select(setting => setting.Key)
+            : [SettingPath.Of(key)];
 
     private static bool IsSecret(string name) => Fragment().IsMatch(name) || Word().IsMatch(WordStart().Replace(name, "_"));
 

@@ -23,6 +23,8 @@ public sealed class SecretSettingDetectorTests
     [InlineData("app/RABBITMQ_ERLANG_COOKIE", "x")]
     [InlineData("app/OTEL_EXPORTER_OTLP_HEADERS", "x-honeycomb-team=x")]
     [InlineData("app/Partners/Keys/0", "x")]
+    [InlineData("app/PARTNERS__KEYS__0", "x")]
+    [InlineData("app/Partners", """{"Keys":["x"]}""")]
     [InlineData("app/Partners", """[{"Key":"x"}]""")]
     [InlineData("app/Queue", "amqp://shop:a/b@queue")]
     [InlineData("app/Alerts", "https://hooks.chat.example/services/T0/B0/x")]

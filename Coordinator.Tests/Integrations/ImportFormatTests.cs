@@ -90,7 +90,7 @@ public sealed class ImportFormatTests : IDisposable
                 "FeatureManagement:Off=False", "FeatureManagement:On=True", "FeatureManagement:Some:EnabledFor:0:name=A",
                 "FeatureManagement:Some:RequirementType=Any", "Shop:Name=ours", "Shop:Sizes:0=S", "Shop:Text=[1]",
             ],
-            Read());
+            Read().Where(setting => !setting.StartsWith("feature_management:", StringComparison.Ordinal)));
     }
 
     [Theory]
@@ -102,7 +102,7 @@ public sealed class ImportFormatTests : IDisposable
     [InlineData($$"""{ "Db": { "Main": "{{Reference}}" } }""", "for \"Db:Main\"")]
     [InlineData("""{ "Db:Main": { "uri": "https://shop.vault.azure.net/secrets/db" } }""", "for \"Db:Main\"")]
     [InlineData("""{ "items": [{ "key": "a", "value": "1", "label": "dev" }, { "key": "b", "value": "2", "label": "prod" }] }""", "\"dev\", \"prod\"")]
-    [InlineData("""{ "items": [{ "key": ".appconfig.featureflag/A", "value": "{\"enabled\":true,\"variants\":[{}]}" }] }""", "featureflag/A\"")]
+    [InlineData("""{ "items": [{ "key": ".appconfig.featureflag/A", "value": "{\"variants\":[{}]}" }] }""", "featureflag/A\"")]
     public void An_Azure_item_that_cannot_be_imported_is_rejected_by_name(string json, string message) => Assert.Contains(
         message, Assert.Throws<FormatException>(() => SettingsFile.Parse(Encoding.UTF8.GetBytes(json))).Message, StringComparison.Ordinal);
 

@@ -1,9 +1,11 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using Coordinator.Client;
+using Coordinator.Client.Settings.Values;
 using Coordinator.Configuration;
 using Coordinator.Testing;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Configuration.Json;
 
 namespace Coordinator.Tests.Integrations;
 
@@ -16,6 +18,17 @@ public sealed class ImportPropertyTests
     [Trait("Category", "Slow")]
     public void An_application_sees_the_values_of_the_last_imported_file() =>
         TestSeeds.Run(1, 30, seed => ImportAsync(new Random(seed)).GetAwaiter().GetResult());
+
+    [Fact]
+    public void A_JSON_value_has_the_same_settings_as_an_appsettings_file() => TestSeeds.Run(1, 1000, seed =>
+    {
+        string json = ObjectOf(new Random(seed), 0).ToJsonString();
+        AppSettingsReader expected = new();
+        if (Record.Exception(() => expected.Load(new MemoryStream(Encoding.UTF8.GetBytes(json)))) is null)
+            Assert.Equal(expected.Settings, JsonFlattener.Flatten("", json, out _));
+        else
+            Assert.Throws<FormatException>(() => JsonFlattener.Flatten("", json, out _));
+    });
 
     private static async Task ImportAsync(Random random)
     {
@@ -74,4 +87,9 @@ public sealed class ImportPropertyTests
         6 => new JsonArray([.. Enumerable.Range(0, random.Next(4)).Select(_ => ValueOf(random, depth + 1))]),
         _ => ObjectOf(random, depth),
     };
+
+    private sealed class AppSettingsReader() : JsonStreamConfigurationProvider(new JsonStreamConfigurationSource())
+    {
+        public IDictionary<string, string?> Settings => Data;
+    }
 }

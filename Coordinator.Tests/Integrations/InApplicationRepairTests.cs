@@ -47,6 +47,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
         await ExpectAsync(0, "first", "get", "app/Vault/A", "--key-file", keys);
         await ExpectAsync(0, "not validated", "put", "app/Vault/B", "new", "--key-file", keys);
         await ExpectAsync(1, "is encrypted", "get", "app/Vault/B");
+        await ExpectAsync(1, "stored as plaintext", "put", "app/VAULT__C", "new");
 
         async Task ExpectAsync(int code, string text, params string[] words)
         {
@@ -198,6 +199,34 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
 
         Assert.Equal((0, 0), (status.Code, confirmed.Code));
         Assert.All([status.Output, confirmed.Error], text => Assert.Contains("ADD COLUMN IF NOT EXISTS generation", text, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task The_first_write_encrypts_a_spelling_of_a_secret_and_a_flag_is_switched_without_an_instance()
+    {
+        string keys = Path.Combine(Folder, "keys");
+        await File.WriteAllTextAsync(keys, Convert.ToBase64String(new byte[32]));
+
+        await ConfigAsync("put", "SECRETS__A", "1", "--key-file", keys);
+        await ConfigAsync("put", "app/feature_management/feature_flags/A", """{"id":"A","enabled":true}""");
+        await ConfigAsync("put", "app/FeatureManagement/A", "false");
+
+        Assert.Matches("""(?s)SECRETS__A.*"value":"false".*enabled\W+false""", (await ConfigAsync("ls", "--json")).Output);
+        Assert.Contains("is encrypted", (await ConfigAsync("get", "SECRETS__A")).Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task The_status_names_an_unencrypted_secret()
+    {
+        await Of(await StartAsync()).Configuration.PutAsync("SECRETS__A", "1");
+
+        CoordctlResult status = await new CoordctlRunner("").RunAsync("status", "--database", ConnectionString);
+
+        Assert.Contains("1 secret is stored unencrypted: SECRETS__A.", status.Error, StringComparison.Ordinal);
     }
 
     private static CoordinatorClient ClientOf(CoordctlDatabaseConnection connection)

@@ -2,6 +2,7 @@ using System.Collections;
 using System.Text;
 using System.Text.Json;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings.Values;
 using Coordinator.Configuration.Provider;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;

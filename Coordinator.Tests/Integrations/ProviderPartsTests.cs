@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Coordinator.Client.Settings.Values;
 using Coordinator.Configuration.Provider;
 using Microsoft.Extensions.Configuration.Memory;
 

@@ -1,6 +1,7 @@
 using System.Data.Common;
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings.Values;
 using Coordinator.Configuration;
 using Coordinator.Configuration.Provider;
 using Microsoft.AspNetCore.Authentication.Cookies;

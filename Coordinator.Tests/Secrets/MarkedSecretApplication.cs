@@ -67,6 +67,13 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
         _app.MapCoordinator().AllowAnonymous();
     }
 
+    /// <summary>Other spellings of a secret setting, including at least one for each depth of the key.</summary>
+    public static IReadOnlyList<SettingSpelling> OtherKeys { get; } =
+    [
+        .. Enumerable.Range(1, 100).Select(seed => SettingSpelling.Draw(new Random(seed), "vault:Other"))
+            .Where(spelling => !spelling.Name.StartsWith("vault/", StringComparison.Ordinal)).DistinctBy(spelling => spelling.Name.ToUpperInvariant()),
+    ];
+
     public ConcurrentQueue<string> Logs { get; } = [];
 
     public ConcurrentQueue<string> Traces { get; } = [];
@@ -92,7 +99,9 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
         await Stored.PutAsync("app/Color", Visible);
         long old = (await Stored.PutAsync(Key, $"{Marker}1")).Revision;
         await Stored.PutAsync(Key, $"{Marker}2");
-        await Stored.RollOutAsync("app/", [new("vault:Db", $"{Marker}3")], "canary", new ReleaseOptions { SkipValidation = true });
+        await Stored.Transaction().Then([.. OtherKeys.Select(other => Step.Put($"app/{other.Name}", other.ValueOf($"{Marker}{old}"), "text/plain"))])
+            .ExecuteAsync();
+        await Stored.RollOutAsync("app/", [new("vault:Db", $"{Marker}3"), new("VAULT:Next", Marker)], "canary", new ReleaseOptions { SkipValidation = true });
         return old;
     }
 

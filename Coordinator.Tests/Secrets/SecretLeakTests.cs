@@ -77,7 +77,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
         await using MarkedSecretApplication app = new(ConnectionString, Folder);
         await app.StartAsync();
         await QuoteSecretInFailuresAsync(app);
-        await File.WriteAllTextAsync(Path.Combine(Folder, "settings.env"), $"vault__Db={Marker}4\nvault__New={Marker}5");
+        await File.WriteAllTextAsync(Path.Combine(Folder, "settings.env"), $"vault__Db={Marker}4\nvault__New={Marker}5\nVAULT__E={Marker}6");
         using StopSignalHandler signals = new();
         long old = await app.PlantAsync();
         foreach ((string name, Command command) in CommandsOf(CommandLineApplication.Build(signals), ""))
@@ -124,7 +124,8 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
         string source = await File.ReadAllTextAsync(Path.Combine(RepositoryRoot.Path, "engine/Coordinator.Server/Console/main.js"));
         string[] views = [.. View().Matches(source).Select(view => view.Groups[1].Value)];
         Assert.Contains("history", views);
-        string[] keys = [Key, "app/Store", "app/Password", "~releases/app/~release"], folders = ["", "app/", "app/vault/"];
+        string[] keys = [Key, "app/Store", "app/Password", "~releases/app/~release", .. OtherKeys.Select(other => $"app/{other.Name}")];
+        string[] folders = ["", "app/", "app/vault/"];
         IPage page = await chromium.OpenAsync(new Uri($"{app.Address}/"));
         foreach (string view in views.SelectMany(view => view == "key" ? keys : folders, (view, name) => $"{view}/{Uri.EscapeDataString(name)}")
             .Concat(["find?text=app", "config?text=~", "access/policy", "access/tokens", "held/lock/a"]))

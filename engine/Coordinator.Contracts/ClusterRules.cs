@@ -5,6 +5,8 @@ namespace Coordinator.Contracts;
 /// </summary>
 public static class ClusterRules
 {
+    internal const int MaxReportedFlags = 500;
+
     /// <summary>The maximum number of labels that an application instance can report.</summary>
     public const int ReportedLabelsMax = 16;
 
@@ -58,13 +60,13 @@ public static class ClusterRules
             return Invalid(problem);
         if (report.Instance.Length is 0 or > Limits.LabelBytesMax || report.Labels.Count > ReportedLabelsMax || report.Checked.Count > ReportedChecksMax
             || report.Releases.Count > ReportedChecksMax || report.Checked.Any(one => one.Unhealthy.Count > ReportedChecksMax)
-            || report.InvalidOptions.Count > ReportedChecksMax
+            || report.InvalidOptions.Count > ReportedChecksMax || report.FeatureFlags.Count > MaxReportedFlags
             || report.Checked.Any(one => one.KeyUses.Length > MaxKeyUses || !ValidationRules.AreValid(one.Sources)))
         {
             return Invalid("The report has a missing or overlong instance ID, or too many labels, checks or rollouts.");
         }
         IEnumerable<string> texts =
-            [report.Instance, report.Name, .. report.Labels, .. report.InvalidOptions,
+            [report.Instance, report.Name, .. report.Labels, .. report.InvalidOptions, .. report.FeatureFlags,
                 .. report.Checked.SelectMany(one => one.Unhealthy.Prepend(one.Id)), .. report.Releases.SelectMany(one => new[] { one.Id, one.Key })];
         return texts.Select(ResourceName.LabelProblem).FirstOrDefault(found => found is not null) is { } label
             ? Invalid(label)

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Text;
+using Coordinator.Contracts.Settings;
 
 namespace Coordinator.Contracts;
 
@@ -30,13 +31,16 @@ public static class ValidationRules
         SettingsVersion version = new() { Prefix = prefix, Sections = { sections } };
         foreach ((string key, long revision) in keys)
         {
-            if (!IsIn(sections, key.AsSpan(prefix.Length)) || ReleaseNames.IsRelease(key) || key.Contains("/~partitions/", StringComparison.Ordinal))
+            if (!IsIn(sections, key.AsSpan(prefix.Length)) || IsRecord(key))
                 continue;
             version.KeyCount++;
             version.LastRevision = Math.Max(version.LastRevision, revision);
         }
         return version;
     }
+
+    /// <summary>Returns whether a key belongs to a rollout or a partitioned service, and defines no setting.</summary>
+    internal static bool IsRecord(string key) => ReleaseNames.IsRelease(key) || key.Contains("/~partitions/", StringComparison.Ordinal);
 
     internal static bool AreValid(IReadOnlyList<SettingsVersion> sources) => sources.Count <= MaxSources && sources.All(source =>
         ResourceName.PrefixProblem(source.Prefix) is null && source.Sections.Count <= MaxSections
@@ -45,7 +49,7 @@ public static class ValidationRules
     private static bool IsIn(IReadOnlyList<string> sections, ReadOnlySpan<char> name)
     {
         // A JSON value at the top level can define any section.
-        if (name is "" or "@root")
+        if (name is "" or SettingPath.RootKey)
             return true;
         for (int i = 0; i < sections.Count; i++)
         {

@@ -144,6 +144,7 @@ internal static class GlobalOptions
         DatabaseOf(parsed)?.Connect(options);
         CoordinatorClient client = new(options);
         client.Configuration.SecretWarned = warning => Console.Error.WriteLine(CommandOutputWriter.Printable($"coordctl: {warning}"));
+        client.Configuration.FlagWarned = client.Configuration.SecretWarned;
         return client;
     }
 

@@ -24,6 +24,23 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
+    public async Task The_history_shows_the_part_of_a_long_value_that_changed()
+    {
+        string same = new('x', 120);
+        foreach (string last in (string[])["9007199254740992", "9007199254740993"])
+        {
+            await PutAsync("app/Cors", $$"""{"Origins":["{{same}}",{{last}},]}""");
+            await PutAsync("app/Text", $"{same};{last}");
+        }
+
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "/#/history/app%2F"));
+
+        await Expect(page.Locator("tbody tr").Nth(0).Locator("ins")).ToHaveTextAsync("…;9007199254740993");
+        await Expect(page.Locator("tbody tr").Nth(1)).ToContainTextAsync("Origins:1 = 9007199254740992 → 9007199254740993");
+        await Expect(page.Locator("tbody tr").Nth(1).Locator(".diff .added")).ToHaveTextAsync("+ Origins:1 = 9007199254740993");
+    }
+
+    [ChromiumFact]
     public async Task Saving_or_deleting_a_key_that_was_recreated_in_the_meantime_reports_a_conflict()
     {
         await PutAsync("app/size", "10");

@@ -96,6 +96,8 @@ public sealed class InstanceTable
                 || find.Prefix.StartsWith(instance.Report.Prefix, StringComparison.Ordinal))
             .Where(instance => nowMs - instance.DueMs < MissingRetentionMs)
             .ToLookup(instance => !instance.IsMissing || nowMs - instance.DueMs < find.WaitedMs, instance => instance.Report);
+        if (find.FeatureFlags)
+            return WithFeatureFlags(response, [.. byIsRunning[true].Where(report => report.Prefix == find.Prefix)]);
         response.Unknown.AddRange(find.Instances.Where(id => !_instances.TryGetValue(id, out Instance? known) || nowMs - known.DueMs >= MissingRetentionMs));
         response.Summaries.AddRange(Summarize(byIsRunning[true], find));
         response.Missing.AddRange(Summarize(byIsRunning[false], find));
@@ -107,6 +109,14 @@ public sealed class InstanceTable
         .Where(instance => instance.Report.InvalidOptions.Count > 0 && nowMs < instance.DueMs)
         .CountBy(instance => (instance.Report.Name, instance.Report.Prefix))
         .GroupBy(source => source.Key.Name).Sum(sources => sources.Max(source => source.Value));
+
+    private static InstanceReports WithFeatureFlags(InstanceReports response, ReportInstance[] reports)
+    {
+        string[] ids = [.. reports.SelectMany(report => report.FeatureFlags).Distinct()];
+        response.FeatureFlags.AddRange(ids.Take(ClusterRules.MaxReportedFlags));
+        response.ListsFeatureFlags = reports.Length > 0 && ids.Length <= ClusterRules.MaxReportedFlags && reports.All(report => report.ListsFeatureFlags);
+        return response;
+    }
 
     private static IEnumerable<InstanceSummary> Summarize(IEnumerable<ReportInstance> reports, FindInstances find) => reports
         .GroupBy(report => SummaryOf(report, find.Check))

@@ -1,6 +1,6 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using Coordinator.Configuration.Provider;
 using static Coordinator.Configuration.ThirdPartyExportReader;
 
 namespace Coordinator.Configuration;
@@ -24,7 +24,8 @@ internal static partial class AzureExportReader
         HashSet<string> labeled = [.. items.Where(item => LabelOf(item) is not null).Select(KeyOf)];
         items = Array.FindAll(items, item => LabelOf(item) is not null || !labeled.Contains(KeyOf(item)));
         RejectReferences(items.Where(IsReference).Select(KeyOf));
-        return [.. items.SelectMany(SettingsOf)];
+        JsonObject[] flags = [.. items.Where(IsFlag).Select(ToFlag)];
+        return [.. items.SelectMany(SettingsOf), .. flags.Length == 0 ? [] : new[] { FeatureFlagConverter.ListOf(FeatureFlagList.Path, flags) }];
     }
 
     /// <summary>
@@ -63,26 +64,35 @@ internal static partial class AzureExportReader
     private static IEnumerable<Setting> SettingsOf(JsonElement item)
     {
         string key = KeyOf(item), value = ValueOf(item), path = SettingPath.Of(key.TrimStart('/'));
-        if (key.StartsWith(FlagPrefix, StringComparison.Ordinal))
-            return JsonSettingsFormat.Spread(OfFlag(key, value));
+        if (IsFlag(item))
+            return ToEarlierSchema(ToFlag(item)) is { } flag ? JsonSettingsFormat.Spread(flag) : [];
         // Azure's provider also treats invalid JSON as text.
         return ParsedConfigEntry.IsJson(TypeOf(item)) && JsonSettingsFormat.Normalize(key, value) is { } json
             ? JsonSettingsFormat.Spread(new Setting(path, json, IsJson: true))
             : [new Setting(path, value)];
     }
 
-    /// <summary>Converts a feature flag to the section that Microsoft.FeatureManagement reads.</summary>
-    private static Setting OfFlag(string key, string value)
+    private static bool IsFlag(JsonElement item) => KeyOf(item).StartsWith(FlagPrefix, StringComparison.Ordinal);
+
+    /// <summary>Returns a flag's definition, which Azure stores in the schema of feature_management.</summary>
+    private static JsonObject ToFlag(JsonElement item)
     {
-        using JsonDocument document = JsonDocument.Parse(JsonSettingsFormat.Normalize(key, value) ?? "null");
-        JsonElement flag = document.RootElement;
-        if (Member(flag, "enabled").ValueKind is not (JsonValueKind.True or JsonValueKind.False) || ItemsOf(Member(flag, "variants")).Length > 0)
+        if (JsonNode.Parse(JsonSettingsFormat.Normalize(KeyOf(item), ValueOf(item)) ?? "null") is not JsonObject flag
+            || flag["enabled"]?.GetValueKind() is not (JsonValueKind.True or JsonValueKind.False))
         {
-            throw new FormatException(
-                $"The feature flag \"{key}\" cannot be imported because it has variants or an unknown format. "
-                + "Remove it from the file, and define it in the \"feature_management\" section of a JSON file.");
+            throw new FormatException($"The feature flag \"{KeyOf(item)}\" cannot be imported because \"enabled\" is not true or false. Correct or remove it.");
         }
-        string path = SettingPath.Join("FeatureManagement", TextOf(flag, "id") ?? key[FlagPrefix.Length..]);
+        flag[FeatureFlagList.Id] ??= KeyOf(item)[FlagPrefix.Length..];
+        return flag;
+    }
+
+    /// <summary>Converts a flag for applications that read only the earlier schema, which has no variants.</summary>
+    private static Setting? ToEarlierSchema(JsonObject definition)
+    {
+        JsonElement flag = JsonElement.Parse(JsonSettingsFormat.ToText(definition));
+        if (ItemsOf(Member(flag, "variants")).Length > 0)
+            return null;
+        string path = SettingPath.Join(FeatureFlagList.EarlierSection, $"{definition[FeatureFlagList.Id]}");
         bool isEnabled = flag.GetProperty("enabled").GetBoolean();
         JsonElement conditions = Member(flag, "conditions");
         JsonElement[] filters = ItemsOf(Member(conditions, "client_filters"));

@@ -10,7 +10,7 @@ namespace Coordinator.Configuration;
 
 /// <summary>
 /// The changes that make the keys under a prefix match the settings of a file. Settings that the file does not mention
-/// are kept unless deletion is requested. A list in the file replaces the whole stored list.
+/// are kept unless deletion is requested. A list in the file replaces the whole stored list, except for feature flags.
 /// </summary>
 /// <remarks>Related paths are found by lookup and never by a scan, so that the cost is linear.</remarks>
 internal sealed class ImportPlan
@@ -39,6 +39,9 @@ internal sealed class ImportPlan
     // The paths that an imported JSON object defines. Stored keys with these paths would override the object.
     private readonly HashSet<string> _defined = new(StringComparer.OrdinalIgnoreCase);
 
+    // The paths of the feature flags that the file replaces. A JSON value in a parent key would add to them.
+    private readonly HashSet<string> _flags = new(StringComparer.OrdinalIgnoreCase);
+
     // The paths that have stored keys below them.
     private readonly HashSet<string> _sections = new(StringComparer.OrdinalIgnoreCase);
     private readonly Lazy<MergedSettings> _inEffect;
@@ -49,7 +52,7 @@ internal sealed class ImportPlan
         _prefix = prefix;
         _deletesOthers = deletesOthers;
         _present = present.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
-        foreach (ConfigEntry entry in SettingsByKeyIndex.InOrder(present, prefix))
+        foreach (ConfigEntry entry in MergedSettings.InOrder(present, prefix))
         {
             string path = SettingPath.Of(entry.Key, prefix);
             if (!_keys.TryGetValue(path, out List<ConfigEntry>? same))
@@ -83,6 +86,7 @@ internal sealed class ImportPlan
         // With deletion, the variables are all the settings, so a stored list can be replaced and remain a list.
         if (deletesOthers && settings is EnvFileSettings variables)
             settings = variables.WithLists(plan._inEffect.Value.IsWhole);
+        settings = [.. FeatureFlagConverter.ByList(settings).Where(same => same.Key is null || !plan.TryImportFlags(same.Key, same)).SelectMany(same => same)];
         foreach (Setting setting in settings)
         {
             if (!plan._imported.Add(SettingPath.Of(setting.Path)))
@@ -92,6 +96,7 @@ internal sealed class ImportPlan
             plan.Import(setting);
         plan.DeleteRest();
         plan.DeleteSwitches();
+        plan.RemoveFromParents(plan._flags, _ => true);
         plan.CheckKept();
         return plan;
     }
@@ -193,13 +198,58 @@ internal sealed class ImportPlan
         {
             _replaced.Add(FeatureFlagConventions.ConditionsOf(path));
         }
+        Write(present, setting);
+    }
+
+    /// <summary>Imports the settings of a flag list as one key for each flag. A stored list is never edited.</summary>
+    /// <returns>False if the settings do not identify their flags, and must be imported as ordinary settings.</returns>
+    private bool TryImportFlags(string list, IEnumerable<Setting> settings)
+    {
+        FeatureFlagList stored = new(_inEffect.Value, list);
+        SettingsJsonBuilder definitions = FeatureFlagConverter.ReadStored(list, _present.Values, _prefix);
+        OrderedDictionary<string, JsonObject>? flags = FeatureFlagConverter.ToFlags(
+            list, settings, name => FeatureFlagList.PositionOf(name) is null ? stored.IdOf(name) ?? name : null,
+            id => !_deletesOthers && stored.Find(id) is { } path ? definitions.Find(path) : null);
+        if (flags is null)
+            return false;
+        // Deleting a stored list would reveal the flags of earlier sources, which an unchanged file must not do.
+        if (_deletesOthers && flags.Count == stored.Ids.Count && flags.Keys.All(IsUnchanged) && _keys.ContainsKey(list))
+        {
+            Keep(list);
+            _imported.UnionWith(_keys.Keys.Where(path => IsAtOrBelow(path, _kept)));
+            return true;
+        }
+        foreach ((string id, JsonObject flag) in flags)
+        {
+            if (!_deletesOthers && IsUnchanged(id))
+                Keep(stored.Find(id)!);
+            else
+                ReplaceFlag(new Setting(stored.PathFor(id), JsonSettingsFormat.ToText(flag), IsJson: true));
+        }
+        return true;
+
+        bool IsUnchanged(string id) => stored.Find(id) is { } path && IsInEffect(path, JsonSettingsFormat.ToText(flags[id]));
+    }
+
+    private void ReplaceFlag(Setting flag)
+    {
+        _imported.Add(flag.Path);
+        _replaced.Add(flag.Path);
+        _flags.Add(flag.Path);
+        List<ConfigEntry> same = _keys.GetValueOrDefault(flag.Path) ?? [];
+        _deleted.UnionWith(same.SkipLast(1).Select(entry => entry.Key));
+        Write(same.LastOrDefault(), flag);
+    }
+
+    private void Write(ConfigEntry? present, Setting setting)
+    {
         if (present is not null && SettingsTransferExtensions.IsSame(present, setting))
         {
             _same++;
             _unchanged.Add(present);
             return;
         }
-        _written.Add(present?.Key ?? SettingPath.ToKey(_prefix, setting), setting);
+        _written.Add(present?.Key ?? Setting.ToKey(_prefix, setting), setting);
     }
 
     private void Keep(string path)
@@ -235,14 +285,20 @@ internal sealed class ImportPlan
         HashSet<string> flags = new(
             _imported.Select(FeatureFlagConventions.FlagOf).OfType<string>().Where(flag => !_imported.Contains(flag)), StringComparer.OrdinalIgnoreCase);
         _deleted.UnionWith(flags.SelectMany(flag => _keys.GetValueOrDefault(flag) ?? []).Where(SettingsByKeyIndex.IsSwitch).Select(entry => entry.Key));
-        foreach (string parent in flags.SelectMany(SettingPath.AncestorsOf).Distinct(StringComparer.OrdinalIgnoreCase))
+        RemoveFromParents(flags, value => value is JsonValue && FeatureFlagConventions.IsSwitch(value.ToString()));
+    }
+
+    /// <summary>Removes the selected values at some paths from the JSON values of their parent keys.</summary>
+    private void RemoveFromParents(HashSet<string> paths, Func<JsonNode?, bool> isRemoved)
+    {
+        foreach (string parent in paths.SelectMany(path => SettingPath.AncestorsOf(path).Append("")).Distinct(StringComparer.OrdinalIgnoreCase))
         {
             foreach (ConfigEntry entry in _keys.GetValueOrDefault(parent)?.Where(entry => !_deleted.Contains(entry.Key)) ?? [])
             {
                 JsonObject? document = _written.TryGetValue(entry.Key, out Setting? written)
                     ? JsonSettingsFormat.ToNode(written) as JsonObject
                     : SettingsTransferExtensions.ToObject(entry);
-                if (document is null || !JsonSettingsEditor.RemoveSwitches(document, parent, flags))
+                if (document is null || !JsonSettingsEditor.Remove(document, parent, (path, value) => paths.Contains(path) && isRemoved(value)))
                     continue;
                 _written[entry.Key] = new Setting(parent, JsonSettingsFormat.ToText(document), IsJson: true);
                 _unchanged.Add(entry);

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
 
@@ -21,9 +20,9 @@ internal static class JsonSettingsEditor
         return JsonNode.DeepEquals(merged, before) ? null : merged;
     }
 
-    /// <summary>Removes the on/off values of the given feature flags from the document at a path.</summary>
+    /// <summary>Removes members from the document at a path, selected by their paths and values.</summary>
     /// <returns>Whether the document contained such a value.</returns>
-    public static bool RemoveSwitches(JsonObject document, string path, IReadOnlySet<string> flags)
+    public static bool Remove(JsonObject document, string path, Func<string, JsonNode?, bool> isRemoved)
     {
         bool isChanged = false;
         // Rebuild the object, because removing one member at a time would move all later members each time.
@@ -32,12 +31,12 @@ internal static class JsonSettingsEditor
         foreach ((string name, JsonNode? value) in members)
         {
             string below = SettingPath.Join(path, name);
-            if (value is JsonValue && flags.Contains(below) && FeatureFlagConventions.IsSwitch(value.ToString()))
+            if (isRemoved(below, value))
             {
                 isChanged = true;
                 continue;
             }
-            isChanged |= value is JsonObject section && RemoveSwitches(section, below, flags);
+            isChanged |= value is JsonObject section && Remove(section, below, isRemoved);
             document.Add(name, value);
         }
         return isChanged;

@@ -25,6 +25,16 @@ public sealed record Setting(string Path, string Value, bool IsJson = false)
     /// <summary>Why the setting is probably not stored as the file's author intended, or null.</summary>
     internal string? Warning { get; init; }
 
+    /// <summary>Returns the key under which the setting is created.</summary>
+    /// <exception cref="ArgumentException">The resulting key is invalid.</exception>
+    internal static string ToKey(string prefix, Setting setting)
+    {
+        string key = setting.SourceKey is { Length: > 0 } own ? prefix + own : SettingPath.ToKey(prefix, setting.Path);
+        return Contracts.ResourceName.Problem(key) is { } problem
+            ? throw new ArgumentException($"The setting \"{setting.Path}\" cannot be stored as \"{key}\". {problem}", nameof(setting))
+            : key;
+    }
+
     /// <summary>Returns whether another setting has the same name, value and kind of value.</summary>
     /// <param name="other">The setting to compare with.</param>
     /// <returns><see langword="true"/> if the settings are equal.</returns>

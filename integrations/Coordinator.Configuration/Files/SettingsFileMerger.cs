@@ -10,7 +10,7 @@ internal static class SettingsFileMerger
     /// <exception cref="FormatException">A value is declared as JSON but is invalid.</exception>
     public static IReadOnlyList<Setting> Merge(IEnumerable<Setting> settings)
     {
-        Setting[] all = [.. settings.Select(setting => setting with { Path = SettingPath.Of(setting.Path) })];
+        Setting[] all = [.. FeatureFlagConverter.Accumulate(settings.Select(setting => setting with { Path = SettingPath.Of(setting.Path) }))];
         ILookup<string, Setting> byPath = all.ToLookup(setting => setting.Path, StringComparer.OrdinalIgnoreCase);
         HashSet<string> sections = new(all.SelectMany(setting => SettingPath.AncestorsOf(setting.Path)), StringComparer.OrdinalIgnoreCase);
         // The conversion would lose the key that a setting had in another store, so bypass it where nothing overlaps.

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
 
@@ -27,6 +26,8 @@ internal sealed class SettingsJsonBuilder(bool listsByNumbers = false)
     /// </summary>
     /// <exception cref="FormatException">A setting has two values.</exception>
     public void Add(JsonElement value) => _root.Add("", value);
+
+    public JsonNode? Find(string path) => _root.Below(path).ToItem();
 
     public JsonObject ToJson() => _root.ToObject();
 

@@ -92,7 +92,7 @@ public static class SettingsRollBackExtensions
         entries.Select(entry => entry.Key).Except(SettingsByKeyIndex.InEffect(entries, prefix).Select(entry => entry.Key));
 
     /// <summary>Returns the key that is in effect for each setting, by path.</summary>
-    private static Dictionary<string, string> Counting(IReadOnlyList<ConfigEntry> entries, string prefix) => SettingsByKeyIndex.InOrder(entries, prefix)
+    private static Dictionary<string, string> Counting(IReadOnlyList<ConfigEntry> entries, string prefix) => MergedSettings.InOrder(entries, prefix)
         .GroupBy(entry => SettingPath.Of(entry.Key, prefix), StringComparer.OrdinalIgnoreCase)
         .ToDictionary(same => same.Key, same => same.Last().Key, StringComparer.OrdinalIgnoreCase);
 }

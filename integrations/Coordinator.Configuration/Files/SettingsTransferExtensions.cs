@@ -15,7 +15,8 @@ public static class SettingsTransferExtensions
     /// <remarks>
     /// <para>A setting that already exists under another spelling, such as "app/shop__currency", keeps its key.
     /// Unchanged settings are not written, other settings are kept by default, and a list replaces the whole stored
-    /// list. A variable of a .env file, such as "Sizes__0", changes only the item that it names.</para>
+    /// list. A variable of a .env file, such as "Sizes__0", changes only the item that it names. The flags in
+    /// feature_management:feature_flags are stored by ID, so that other flags are kept.</para>
     /// <para>Up to 128 changes are applied as one revision. If another client changes these settings concurrently, the
     /// import restarts. On success, all settings had the imported values at one point in time.</para>
     /// </remarks>
@@ -130,7 +131,8 @@ public static class SettingsTransferExtensions
                 leaveOut(e.Message);
             }
         }
-        return [.. JsonSettingsFormat.ParseAppSettings(tree.ToJson().ToJsonString()).OrderBy(setting => setting.Path, StringComparer.OrdinalIgnoreCase)];
+        return [.. FeatureFlagConverter.ToLists(JsonSettingsFormat.ParseAppSettings(tree.ToJson().ToJsonString()))
+            .OrderBy(setting => setting.Path, StringComparer.OrdinalIgnoreCase)];
     }
 
     internal static Step ToStep(string key, Setting setting) => ToStored(setting) is { IsJson: true } json
@@ -142,11 +144,14 @@ public static class SettingsTransferExtensions
         && entry.Value.Span.SequenceEqual(Encoding.UTF8.GetBytes(stored.Value));
 
     /// <summary>Parses the value as a JSON object. Returns null if it is not one.</summary>
-    internal static JsonObject? ToObject(ConfigEntry entry)
+    internal static JsonObject? ToObject(ConfigEntry entry) => ToNodeOrNull(entry) as JsonObject;
+
+    /// <summary>Parses the value. Returns null if an application cannot read it.</summary>
+    internal static JsonNode? ToNodeOrNull(ConfigEntry entry)
     {
         try
         {
-            return ToNode(entry) as JsonObject;
+            return ToNode(entry);
         }
         catch (FormatException)
         {

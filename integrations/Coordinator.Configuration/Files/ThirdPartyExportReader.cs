@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Coordinator.Client;
-using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
 

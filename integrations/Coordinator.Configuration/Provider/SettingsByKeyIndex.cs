@@ -3,10 +3,8 @@ using Coordinator.Client;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
 using Coordinator.Client.Settings;
-using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -121,22 +119,13 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
     }
 
     /// <summary>
-    /// Sorts entries by increasing precedence, and skips the internal keys that store rollouts and partitions.
-    /// </summary>
-    public static IEnumerable<ConfigEntry> InOrder(IEnumerable<ConfigEntry> entries, string prefix) => entries
-        .Where(entry => !ReleaseNames.IsRelease(entry.Key) && !PartitionedServiceKeyNames.IsRecord(entry.Key))
-        .OrderBy(entry => SettingPath.Depth(SettingPath.Of(entry.Key, prefix)))
-        .ThenBy(entry => entry.ModifyRevision)
-        .ThenBy(entry => entry.Key, StringComparer.Ordinal);
-
-    /// <summary>
-    /// Sorts entries as <see cref="InOrder"/> does, and omits outdated feature flag conditions. A condition is outdated
+    /// Sorts entries by increasing precedence, and omits outdated feature flag conditions. A condition is outdated
     /// if its flag was later set to true or false.
     /// </summary>
     public static IEnumerable<ConfigEntry> InEffect(IEnumerable<ConfigEntry> entries, string prefix)
     {
         Dictionary<string, long> switches = new(StringComparer.OrdinalIgnoreCase);
-        foreach (ConfigEntry entry in InOrder(entries, prefix))
+        foreach (ConfigEntry entry in MergedSettings.InOrder(entries, prefix))
         {
             string path = SettingPath.Of(entry.Key, prefix);
             if (FeatureFlagConventions.FlagOf(path) is { } flag && switches.TryGetValue(flag, out long switched) && switched > entry.ModifyRevision)

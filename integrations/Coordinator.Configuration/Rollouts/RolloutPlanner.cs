@@ -16,7 +16,7 @@ internal static class RolloutPlanner
         CancellationToken cancellationToken)
     {
         IReadOnlyList<Setting> settings = SettingsTransferExtensions.Prepare(configuration, wanted);
-        PathSet written = new(settings.Select(setting => setting.Path)), deleted = new(options.Deletions);
+        PathSet written = new(settings.SelectMany(FeatureFlagConverter.PathsOf)), deleted = new(options.Deletions);
         if (options.Deletions.FirstOrDefault(path => written.Overlaps(SettingPath.Of(path))) is { } both)
             throw new ArgumentException($"The rollout both sets and deletes \"{both}\".", nameof(options));
         ConfigSnapshot present = await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
@@ -39,7 +39,7 @@ internal static class RolloutPlanner
     {
         SettingChange[] changes =
         [
-            .. SettingsByKeyIndex.InOrder(present, prefix).Where(entry => deleted.Covers(SettingPath.Of(entry.Key, prefix)))
+            .. MergedSettings.InOrder(present, prefix).Where(entry => deleted.Covers(SettingPath.Of(entry.Key, prefix)))
                 .Select(entry => new SettingChange(entry.Key, entry, null))
                 .UnionBy(result.Changes, change => change.Key).OrderBy(change => change.Key, StringComparer.Ordinal),
         ];

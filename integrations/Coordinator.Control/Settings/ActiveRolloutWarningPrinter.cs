@@ -1,6 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
+using Coordinator.Contracts.Settings;
 
 namespace Coordinator.Control;
 
@@ -16,8 +17,7 @@ internal static class ActiveRolloutWarningPrinter
     public static Task WarnOfFolderAsync(CoordinatorClient client, string folder, CancellationToken cancelled)
     {
         string name = folder.Trim().TrimStart('/');
-        bool isComplete = name.Length == 0 || name.EndsWith('/') || name.EndsWith(':') || name.EndsWith("__", StringComparison.Ordinal);
-        string prefix = isComplete ? name : name + "/";
+        string prefix = SettingPath.IsPrefix(name) ? name : name + "/";
         return WarnAsync(
             client, name.Contains('/') ? name : prefix, key => key == name || key.StartsWith(prefix, StringComparison.Ordinal), cancelled);
     }

@@ -3,6 +3,7 @@ using System.Globalization;
 using Coordinator.Client;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
+using Coordinator.Contracts.Settings;
 using Command = System.CommandLine.Command;
 
 namespace Coordinator.Control;
@@ -26,7 +27,7 @@ internal static class ChangeListCommand
             DateTimeOffset? then = TimeOptionFactory.Read(parsed, at), from = TimeOptionFactory.Read(parsed, since), to = TimeOptionFactory.Read(parsed, until);
             // A key can end with a colon too, and then takes precedence.
             List<ConfigChangeOutput> changes = name.Length == 0 || name.EndsWith('/') ? [] : await ReadKeyAsync(client.Configuration, name, cancelled);
-            bool isPrefix = changes.Count == 0 && KeyFolderOperations.IsPrefix(name);
+            bool isPrefix = changes.Count == 0 && SettingPath.IsPrefix(name);
             if (isPrefix && then is not null)
                 throw new ArgumentException("--at requires a key. For a prefix, use --since and --until, or \"config ls --at\".");
             if (isPrefix)
@@ -131,7 +132,8 @@ internal static class ChangeListCommand
             hasAuthors ? [time, revision, version, value, who] : [time, revision, version, value];
         CommandOutputWriter.WriteTable(Row("time", "revision", "version", "value", "who"), changes.Select(change => Row(
             change.At is { } time ? HumanTimeFormat.Format(time) : "", Number(change.Revision), Number(change.Now?.Version),
-            change.Now?.Listed ?? (change.Lost is true ? ConfigChangeOutput.NotRetained : "(deleted)"), change.Author ?? "")));
+            change.Now is { } now ? SettingDiff.Summarize(change.Before, now) : change.Lost is true ? ConfigChangeOutput.NotRetained : "(deleted)",
+            change.Author ?? "")));
     }
 
     /// <summary>Prints each revision as a heading and a diff, because a table of keys and values is too wide.</summary>
@@ -146,10 +148,9 @@ internal static class ChangeListCommand
             {
                 if (change.Lost is true)
                     ConfigChangeOutput.WriteLine('?', $"{change.Key} {ConfigChangeOutput.NotRetained}", null);
-                else if (change.Now?.Version != 1)
-                    ConfigChangeOutput.WriteLine('-', change.Key, change.Before?.Listed ?? ConfigChangeOutput.NotRetained);
-                if (change.Now is { } now)
-                    ConfigChangeOutput.WriteLine('+', change.Key, now.Listed);
+                else if (change.Now?.Version != 1 && change.Before is null)
+                    ConfigChangeOutput.WriteLine('-', change.Key, ConfigChangeOutput.NotRetained);
+                SettingDiff.Write(Console.Out, change.Key, change.Lost is true || change.Now?.Version == 1 ? null : change.Before, change.Now);
             }
             Console.WriteLine();
         }

@@ -29,12 +29,11 @@ internal sealed record ConfigChangeOutput(
             return;
         }
         string at = (At is { } time ? $"{HumanTimeFormat.Format(time)}  " : "") + (Revision is { } revision ? $"{revision}  " : "");
-        if (Before is not null)
-            WriteLine('-', $"{at}{Key}", Before.Listed);
-        if (Kind == ConfigChangeKind.Put && Now is not null)
-            WriteLine('+', $"{at}{Key}", Now.Listed);
-        else if (Before is null)
+        ConfigEntryOutput? after = Kind == ConfigChangeKind.Put ? Now : null;
+        if ((Before ?? after) is null)
             WriteLine('-', $"{at}{Key}", null);
+        else
+            SettingDiff.Write(Console.Out, $"{at}{Key}", Before, after);
     }
 
     /// <summary>Prints the keys that a diff cannot compare and a rollback cannot restore.</summary>

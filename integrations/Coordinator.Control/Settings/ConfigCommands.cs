@@ -141,7 +141,15 @@ internal static class ConfigCommands
                     + $"and applications that read it keep the previous value.");
             }
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            string? flagWarning = null;
+            client.Configuration.FlagWarned = warning => flagWarning = warning;
             ConfigRevision written = await client.Configuration.PutAsync(parsed.GetRequiredValue(key), bytes, options, cancelled);
+            if (flagWarning is not null)
+            {
+                string? switched = await FeatureFlagSwitcher.SwitchAsync(
+                    client.Configuration, parsed.GetRequiredValue(key), bytes, GlobalOptions.IsOffline(parsed), cancelled);
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {switched ?? flagWarning}"));
+            }
             await ValidationResultPrinter.WarnAsync(written.Check);
             await ActiveRolloutWarningPrinter.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
             if (CommandOutputWriter.IsJson(parsed))

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json.Serialization;
 using System.Text.Unicode;
 using Coordinator.Client;
@@ -11,7 +12,7 @@ internal sealed record ConfigEntryOutput(
     string Key, string? Value, string? ValueBase64, string ContentType,
     long Version, long CreateRevision, long ModifyRevision, DateTimeOffset? ModifiedAt, long? SessionId)
 {
-    private const int MaxCharacters = 100;
+    public const int MaxCharacters = 100;
 
     /// <summary>True if a <see cref="SecretMask"/> removed the value, and otherwise null.</summary>
     public bool? Hidden { get; init; }
@@ -19,9 +20,10 @@ internal sealed record ConfigEntryOutput(
     [JsonIgnore]
     public bool IsSecret { get; init; }
 
-    /// <summary>The value as text, even if it is UTF-16, or null.</summary>
+    /// <summary>The value as an application decodes it, or null.</summary>
     [JsonIgnore]
-    public string? Text => Value ?? (ValueBase64 is null ? null : TextDecoder.Decode(Convert.FromBase64String(ValueBase64)));
+    public string? Text => Value is not null ? TextDecoder.Decode(Encoding.UTF8.GetBytes(Value)) ?? Value
+        : ValueBase64 is null ? null : TextDecoder.Decode(Convert.FromBase64String(ValueBase64));
 
     /// <summary>The value to show in a listing.</summary>
     [JsonIgnore]

@@ -2,7 +2,9 @@ using System.CommandLine;
 using System.Text;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
+using Coordinator.Client.Settings.Values;
 using Coordinator.Configuration;
+using Coordinator.Contracts.Settings;
 
 namespace Coordinator.Control;
 
@@ -155,23 +157,23 @@ internal static class ImportExportCommands
         }
         SecretMask mask = SecretMask.ForOutput(parsed);
         hidesValues &= !parsed.GetValue(SecretMask.Option);
-        IEnumerable<string> secret = isTrial ? await ReadSecretPrefixesAsync(client, SettingPath.ToPrefix(prefix), cancelled) : [];
+        IReadOnlyList<string> secret = isTrial ? await ReadSecretPrefixesAsync(client, SettingPath.ToPrefix(prefix), cancelled) : [];
         foreach (SettingChange change in isTrial ? result.Changes : [])
         {
-            if (change.Before is { } before)
-                ConfigChangeOutput.WriteLine('-', change.Key, hidesValues ? SecretSettingDetector.Hidden : mask.Apply(ConfigEntryOutput.Of(before)).Listed);
-            if (change.After is { } after)
-            {
-                bool isHidden = hidesValues || mask.Hides(change.Key, after.Value, secret.Any(start => change.Key.StartsWith(start, StringComparison.Ordinal)));
-                ConfigChangeOutput.WriteLine('+', change.Key, isHidden ? SecretSettingDetector.Hidden : ConfigEntryOutput.Shorten(after.Value));
-            }
+            ConfigEntry? after = change.After is { } setting && Encoding.UTF8.GetBytes(setting.Value) is var value
+                ? new ConfigEntry { Key = change.Key, Value = value, IsSecret = SettingPrefixMatcher.Matches(secret, change.Key, value) }
+                : null;
+            SettingDiff.Write(Console.Out, change.Key, Masked(change.Before), Masked(after));
         }
         Console.WriteLine(
             $"{result.Written.Count} {(isTrial ? "to write" : "written")}, {result.Deleted.Count} {(isTrial ? "to delete" : "deleted")}, "
             + $"{result.Unchanged} unchanged");
+
+        ConfigEntryOutput? Masked(ConfigEntry? entry) =>
+            entry is null ? null : hidesValues ? SecretMask.Hide(ConfigEntryOutput.Of(entry)) : mask.Apply(ConfigEntryOutput.Of(entry));
     }
 
-    private static async Task<IEnumerable<string>> ReadSecretPrefixesAsync(CoordinatorClient client, string prefix, CancellationToken cancelled)
+    private static async Task<IReadOnlyList<string>> ReadSecretPrefixesAsync(CoordinatorClient client, string prefix, CancellationToken cancelled)
     {
         Contracts.Query count = new() { ListConfig = new() { Prefix = prefix, CountOnly = true } };
         return (await client.Configuration.QueryAsync(count, Client.Machine.GroupRoutingKey.OfPrefix(prefix), cancelled)).SecretPrefixes?.Prefixes ?? [];

@@ -3,6 +3,7 @@ using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
 using Coordinator.Configuration;
 using Coordinator.Contracts;
+using Coordinator.Contracts.Settings;
 using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Control;
@@ -13,8 +14,6 @@ namespace Coordinator.Control;
 /// </summary>
 internal static class KeyFolderOperations
 {
-    private static readonly string[] Separators = ["/", ":", "__"];
-
     /// <summary>Reads the keys, except for the records of partitions and rollouts.</summary>
     /// <param name="revision">The revision to read, or null for the current state.</param>
     public static async Task<ConfigSnapshot> ReadAsync(CoordinatorConfiguration configuration, string name, long? revision, CancellationToken cancelled)
@@ -26,13 +25,13 @@ internal static class KeyFolderOperations
             found = await configuration.SnapshotAsync(name, options, cancelled);
         }
         // An earlier server version fails even if the missing history belongs to a neighbor such as "shop-admin/".
-        catch (RevisionCompactedException) when (revision is not null && !IsPrefix(name))
+        catch (RevisionCompactedException) when (revision is not null && !SettingPath.IsPrefix(name))
         {
-            found = await ReadSeparatelyAsync(Separators);
+            found = await ReadSeparatelyAsync(SettingPath.Separators);
         }
         // In a cluster with several Raft groups, keys such as "shop:a" and "shop/a" can be in different groups, whose
         // revisions are unrelated. Fall back to reading only the key itself and the keys under "shop/".
-        catch (CoordinatorException e) when (e.Code == ErrorCode.SpansGroups && !IsPrefix(name))
+        catch (CoordinatorException e) when (e.Code == ErrorCode.SpansGroups && !SettingPath.IsPrefix(name))
         {
             found = await ReadSeparatelyAsync(["/"]);
         }
@@ -42,11 +41,11 @@ internal static class KeyFolderOperations
             Lost = [.. found.Lost.Distinct().Where(lost => Holds(name, lost.Name) || (lost.IsPrefix && MightHold(lost.Name)))],
         };
 
-        bool MightHold(string prefix) => Separators.Any(separator => (name + separator).StartsWith(prefix, StringComparison.Ordinal));
+        bool MightHold(string prefix) => SettingPath.Separators.Any(separator => (name + separator).StartsWith(prefix, StringComparison.Ordinal));
 
         bool IsRecord(string key) => PartitionedServiceKeyNames.IsRecord(key) || (name.Length == 0 && ReleaseNames.IsRelease(key));
 
-        async Task<ConfigSnapshot> ReadSeparatelyAsync(string[] separators)
+        async Task<ConfigSnapshot> ReadSeparatelyAsync(IReadOnlyList<string> separators)
         {
             ConfigSnapshot[] parts = await Task.WhenAll(separators.Select(separator => configuration.SnapshotAsync(name + separator, options, cancelled)));
             ConfigSnapshot below = parts[0] with { Entries = [.. parts.SelectMany(part => part.Entries)], Lost = [.. parts.SelectMany(part => part.Lost)] };
@@ -66,7 +65,7 @@ internal static class KeyFolderOperations
     public static async Task<long?> RollBackAsync(
         CoordinatorConfiguration configuration, string name, long revision, bool skipsLost, CancellationToken cancelled)
     {
-        if (IsPrefix(name))
+        if (SettingPath.IsPrefix(name))
             return await SettingsRollBackExtensions.RollBackAsync(configuration, name, revision, skipsLost, cancelled);
         ConfigSnapshot then = await ReadAsync(configuration, name, revision, cancelled), now = await ReadAsync(configuration, name, null, cancelled);
         if (then.Lost.Count > 0 && !skipsLost)
@@ -80,7 +79,7 @@ internal static class KeyFolderOperations
         long made = await RollBackAtOnceAsync(configuration, name, then, now, cancelled);
         // Also roll back each prefix, such as "shop/". This covers changes that did not fit in the transaction above.
         // It also restores which keys take effect as settings.
-        foreach (string below in Separators.Select(separator => name + separator)
+        foreach (string below in SettingPath.Separators.Select(separator => name + separator)
             .Where(below => keys.Any(key => key.StartsWith(below, StringComparison.Ordinal))))
         {
             made = await SettingsRollBackExtensions.RollBackAsync(configuration, below, revision, skipsLost, cancelled);
@@ -89,9 +88,7 @@ internal static class KeyFolderOperations
     }
 
     private static bool Holds(string name, string key) =>
-        IsPrefix(name) || key == name || Separators.Any(separator => key.StartsWith(name + separator, StringComparison.Ordinal));
-
-    public static bool IsPrefix(string name) => name.Length == 0 || Separators.Any(separator => name.EndsWith(separator, StringComparison.Ordinal));
+        SettingPath.IsPrefix(name) || key == name || SettingPath.Separators.Any(separator => key.StartsWith(name + separator, StringComparison.Ordinal));
 
     /// <summary>
     /// Rolls back all changed keys in one transaction. If they do not fit in one transaction, only the key that equals

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
-using Coordinator.Configuration;
+using Coordinator.Contracts.Settings;
 
 namespace Coordinator.Control;
 
@@ -10,7 +10,7 @@ internal static class RollbackPreviewer
 {
     public static async Task<RollbackPlan> ReadAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
     {
-        string folder = KeyFolderOperations.IsPrefix(name) ? SettingPath.ToPrefix(name) : name;
+        string folder = SettingPath.IsPrefix(name) ? SettingPath.ToPrefix(name) : name;
         ConfigSnapshot then = await KeyFolderOperations.ReadAsync(configuration, folder, revision, cancelled);
         ConfigSnapshot now = await KeyFolderOperations.ReadAsync(configuration, folder, null, cancelled);
         return new RollbackPlan(then, now);
@@ -34,12 +34,7 @@ internal static class RollbackPreviewer
             return;
         }
         foreach (ConfigChangeOutput change in changes)
-        {
-            if (change.Before is { } before)
-                output.WriteLine(CommandOutputWriter.Printable($"- {change.Key} = {before.Listed}"));
-            if (change.Now is { } after)
-                output.WriteLine(CommandOutputWriter.Printable($"+ {change.Key} = {after.Listed}"));
-        }
+            SettingDiff.Write(output, change.Key, change.Before, change.Now);
         if (isDryRun || changes.Length > 0)
             output.WriteLine($"{changes.Count(change => change.Now is not null)} to write, {changes.Count(change => change.Now is null)} to delete");
     }
@@ -48,7 +43,7 @@ internal static class RollbackPreviewer
     public static async Task WarnOfInvalidValuesAsync(CoordinatorClient client, string name, RollbackPlan plan, CancellationToken cancelled)
     {
         // With several groups, only the keys under "shop/" can have instances.
-        string prefix = KeyFolderOperations.IsPrefix(name) ? SettingPath.ToPrefix(name)
+        string prefix = SettingPath.IsPrefix(name) ? SettingPath.ToPrefix(name)
             : Contracts.GroupOfName.OfPrefix(name, await client.Cluster.CountGroupsAsync(cancelled)) is null
                 || plan.Changes.All(change => change.Key.StartsWith($"{name}/", StringComparison.Ordinal)) ? $"{name}/"
             : name;

@@ -25,10 +25,10 @@ internal sealed class SecretMask(bool hidesMarked, bool hidesLookalikes)
     /// <summary>Returns the mask for output that hides all secrets even if it is redirected.</summary>
     public static SecretMask Strict(ParseResult parsed) => For(parsed, isTerminal: true, hasAllValues: false);
 
-    public bool Hides(string key, string? value, bool isSecret) => hidesLookalikes && SecretSettingDetector.IsMasked(key, value, isSecret && hidesMarked);
+    public static ConfigEntryOutput Hide(ConfigEntryOutput entry) => entry with { Value = null, ValueBase64 = null, Hidden = true };
 
     public ConfigEntryOutput Apply(ConfigEntryOutput entry) =>
-        Hides(entry.Key, entry.Text, entry.IsSecret) ? entry with { Value = null, ValueBase64 = null, Hidden = true } : entry;
+        hidesLookalikes && SecretSettingDetector.IsMasked(entry.Key, entry.Text, entry.IsSecret && hidesMarked) ? Hide(entry) : entry;
 
     public ConfigChangeOutput Apply(ConfigChangeOutput change) =>
         change with { Before = change.Before is { } before ? Apply(before) : null, Now = change.Now is { } now ? Apply(now) : null };

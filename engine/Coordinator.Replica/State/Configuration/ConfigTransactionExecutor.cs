@@ -42,6 +42,8 @@ internal sealed class ConfigTransactionExecutor(ConfigStore store)
         return taken;
     }
 
+    public static bool HoldsForValue(Compare compare, ByteString value) => Holds(compare.Relation, value.Span.SequenceCompareTo(compare.Value.Span));
+
     private static ErrorCode Execute(
         ConfigOperation operation, PendingConfigRevision draft, Session? session, ConfigOperationResult result)
     {
@@ -77,7 +79,7 @@ internal sealed class ConfigTransactionExecutor(ConfigStore store)
             Holds(compare.Relation, (record?.CreateRevision ?? 0).CompareTo(compare.CreateRevision)),
         Compare.TargetOneofCase.ModifyRevision =>
             Holds(compare.Relation, (record?.ModifyRevision ?? 0).CompareTo(compare.ModifyRevision)),
-        Compare.TargetOneofCase.Value => record is not null && Holds(compare.Relation, Order(record.Value, compare.Value)),
+        Compare.TargetOneofCase.Value => record is not null && HoldsForValue(compare, record.Value),
         Compare.TargetOneofCase.Exists => Holds(compare.Relation, (record is not null).CompareTo(compare.Exists)),
         _ => throw new InvalidOperationException($"The unknown comparison target {compare.TargetCase} passed validation."),
     };
@@ -90,6 +92,4 @@ internal sealed class ConfigTransactionExecutor(ConfigStore store)
         CompareRelation.Greater => order > 0,
         _ => throw new InvalidOperationException($"The unknown relation {relation} passed validation."),
     };
-
-    private static int Order(ByteString x, ByteString y) => x.Span.SequenceCompareTo(y.Span);
 }

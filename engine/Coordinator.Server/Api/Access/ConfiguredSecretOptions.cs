@@ -1,8 +1,6 @@
 using Coordinator.Client.Settings;
 using Coordinator.Contracts;
-using Coordinator.Grains;
 using Coordinator.Replica.State;
-using Coordinator.Server.Rollouts;
 
 namespace Coordinator.Server.Access;
 
@@ -59,16 +57,11 @@ internal sealed class ConfiguredSecretOptions
             _activated.TrySetResult();
     }
 
-    /// <summary>Reads the level from a quorum, because a stale level would leave a secret unencrypted.</summary>
-    /// <returns>The error if the level is unknown, and otherwise null.</returns>
-    public async Task<QueryAnswer?> RefreshAsync(GroupGateway group, CancellationToken cancellationToken)
+    /// <summary>Takes the level and the recorded key from the response to <see cref="InspectSecrets"/>.</summary>
+    public void Observe(QueryAnswer response)
     {
-        Query query = new() { Identity = FailedRolloutCanceler.Cluster.Identity, InspectSecrets = new InspectSecrets() };
-        QueryAnswer response = await group.QueryAsync(query, cancellationToken);
         if (response.SecretPrefixes is { KeyId: not 0 and var recorded })
             RecordedKeyId = recorded;
         Observe(response.FeatureLevel);
-        // Only an earlier version rejects the query as invalid.
-        return response.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : response;
     }
 }

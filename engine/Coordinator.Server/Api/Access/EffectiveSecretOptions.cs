@@ -43,11 +43,12 @@ internal sealed class EffectiveSecretOptions
 
     public IReadOnlyList<string> CheckedPrefixes => CheckedPrefixesInCode ?? Active?.CheckedPrefixes ?? [];
 
-    /// <summary>The steps that encrypt a secret that is stored as plaintext.</summary>
-    public string Remedy => DecryptionKeys.Count == 0
+    /// <summary>Returns the steps that encrypt secrets that are stored as plaintext.</summary>
+    public string RemedyFor(IEnumerable<string> keys, int level) => DecryptionKeys.Count == 0
         ? $"{(Configured?.Problem is null ? "Set" : "Correct the unusable")} Coordinator:Secrets:KeyFile, restart, and write each secret again."
-        : Pending is null ? "Write each secret again to encrypt it."
-        : "Run coordctl confirm-upgrade to start the encryption, and write each secret again.";
+        : Pending is null && (level >= FeatureLevels.SecretSpellings || keys.All(key => SecretValueProtector.BeginsWithAny(key, Prefixes)))
+            ? "Write each secret again to encrypt it."
+            : "Run coordctl confirm-upgrade to start the encryption, and write each secret again.";
 
     private ConfiguredSecretOptions? Active => Configured is { IsActive: true } active ? active : null;
 

@@ -62,7 +62,8 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
             while (!clusterId.IsCompletedSuccessfully || !groups.All(group => group.IsReady))
                 await Task.Delay(ReadyInterval, _stopping.Token);
             expiring = OldSecretExpirer.RunAsync(groups, TimeProvider.System, log, _stopping.Token);
-            while (options.Secrets.Pending is { } unknown && await unknown.RefreshAsync(groups[0], _stopping.Token) is not null)
+            SecretValueProtector secrets = SecretValueProtector.Of(options, groups);
+            while (options.Secrets.Pending is not null && await secrets.RefreshLevelAsync(groups[0], _stopping.Token) is not null)
                 await Task.Delay(RetryDelay, _stopping.Token);
             if (options.Secrets.Pending is { } pending)
             {

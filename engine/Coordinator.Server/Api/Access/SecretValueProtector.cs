@@ -1,7 +1,11 @@
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings.Values;
 using Coordinator.Contracts;
+using Coordinator.Contracts.Settings;
 using Coordinator.Grains;
 using Coordinator.Peers;
+using Coordinator.Replica.State;
+using Coordinator.Server.Rollouts;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
 using Google.Protobuf.Collections;
@@ -14,7 +18,9 @@ namespace Coordinator.Server.Access;
 /// </summary>
 /// <remarks>
 /// Once any silo has an encryption key, secret values never appear as plaintext in the log, databases, snapshots or
-/// links between silos. A server never returns ciphertext in place of a value.
+/// links between silos. A server never returns ciphertext in place of a value. A key is secret if it defines a setting
+/// under a secret prefix. Earlier versions compare the stored bytes of a key that does not literally begin with the
+/// prefix, so such a key is encrypted only from <see cref="FeatureLevels.SecretSpellings"/> (safety rule 25).
 /// </remarks>
 /// <param name="keys">
 /// Returns this silo's encryption keys. The first key encrypts, and all keys can decrypt. If no silo has a key, values
@@ -24,6 +30,14 @@ namespace Coordinator.Server.Access;
 /// <param name="others">Returns the ids of the encryption keys that other silos use.</param>
 internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloEncryptionKeyId>> others)
 {
+    private int _level;
+
+    /// <summary>The highest feature level that <see cref="RefreshLevelAsync"/> has read, or 0.</summary>
+    public int Level => Volatile.Read(ref _level);
+
+    /// <summary>Whether this or another process of the cluster has an encryption key.</summary>
+    private bool IsKeyInUse => Keys.Count > 0 || others().Count > 0 || Options?.MissingKeyId > 0;
+
     /// <summary>The keys if they are allowed to encrypt, and otherwise none.</summary>
     private IReadOnlyList<SecretKey> Keys => Options is { EncryptionKeys.Count: 0 } ? [] : keys();
 
@@ -73,7 +87,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     {
         for (int i = 0; name is not null && i < some.Count; i++)
         {
-            if (name.StartsWith(some[i], StringComparison.Ordinal) || some[i].StartsWith(name, StringComparison.Ordinal))
+            if (SettingPrefix.Overlaps(some[i], name))
                 return true;
         }
         return false;
@@ -83,15 +97,56 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     public PrefixList PrefixesAround(string prefix) => new() { Prefixes = { prefixes.Where(secret => Overlaps(prefix, [secret])) } };
 
     /// <summary>Returns whether a key is meant to be secret, regardless of whether its prefix is in effect.</summary>
-    public bool IsDeclared(string key)
+    public bool IsDeclared(string key, ReadOnlySpan<byte> value) => SettingPrefixMatcher.Matches(prefixes, key, value);
+
+    /// <inheritdoc cref="IsDeclared(string, ReadOnlySpan{byte})"/>
+    public bool IsDeclared(RolloutSettingChange change) => Matches(prefixes, change);
+
+    /// <summary>Returns whether a value defines a setting under a prefix that is in effect.</summary>
+    public bool DefinesSecret(string key, ReadOnlySpan<byte> value) => SettingPrefixMatcher.Matches(Prefixes, key, value);
+
+    /// <inheritdoc cref="DefinesSecret(string, ReadOnlySpan{byte})"/>
+    public bool DefinesSecret(RolloutSettingChange change) => change.LacksPreviousValue || Matches(Prefixes, change);
+
+    /// <summary>Returns whether a rollout's record must not store the values of a change as plaintext.</summary>
+    public bool Protects(RolloutSettingChange change) =>
+        change.LacksPreviousValue || HasPrefix(change.Key) || (Level >= FeatureLevels.SecretSpellings && DefinesSecret(change));
+
+    private static bool Matches(IReadOnlyList<string> some, RolloutSettingChange change) => some.Any(prefix => SettingPrefix.CanMatch(prefix, change.Key))
+        && (SettingPrefixMatcher.Matches(some, change.Key, change.Before?.ToBytes())
+            || SettingPrefixMatcher.Matches(some, change.Key, change.After?.ToBytes()));
+
+    /// <summary>Returns whether <see cref="RefreshLevelAsync"/> must precede a command.</summary>
+    public bool DependsOnLevel(Command command) => Level < FeatureLevels.SecretSpellings && command switch
     {
-        for (int i = 0; i < prefixes.Count; i++)
-        {
-            if (key.StartsWith(prefixes[i], StringComparison.Ordinal))
-                return true;
-        }
-        return false;
+        { PutConfig: { } put } => DependsOnLevel(put),
+        { Transaction: { } all } => PutsOf(command).Any(DependsOnLevel) || all.Compares.Any(compare => IsOtherSpelling(compare.Key)),
+        // An erasure rewrites the records of rollouts.
+        _ => command.CompactConfig is { Key.Length: > 0 },
+    };
+
+    private bool DependsOnLevel(PutConfig put) => ReleaseNames.IsRelease(put.Key) ? !StoredRollout.IsDraftKey(put.Key) : IsOtherSpelling(put.Key);
+
+    /// <summary>Reads the level from a quorum, because a stale level would leave a secret unencrypted.</summary>
+    /// <returns>The error if the level is unknown, and otherwise null.</returns>
+    public async Task<QueryAnswer?> RefreshLevelAsync(GroupGateway group, CancellationToken cancellationToken)
+    {
+        Query query = new() { Identity = FailedRolloutCanceler.Cluster.Identity, InspectSecrets = new InspectSecrets() };
+        QueryAnswer response = await group.QueryAsync(query, cancellationToken);
+        for (int known = Level; known < response.FeatureLevel; known = Level)
+            Interlocked.CompareExchange(ref _level, response.FeatureLevel, known);
+        Options?.Pending?.Observe(response);
+        // Only an earlier version rejects the query as invalid.
+        return response.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : response;
     }
+
+    /// <summary>Returns whether a comparison needs the <see cref="EncryptedValueComparer"/>.</summary>
+    /// <remarks>It applies before the encryption does, because the upgrade can be confirmed at any moment.</remarks>
+    public bool MightCompareCiphertext(Compare compare) => compare.TargetCase == Compare.TargetOneofCase.Value
+        && Level >= FeatureLevels.ValidationGuards && IsOtherSpelling(compare.Key) && IsKeyInUse;
+
+    /// <summary>Returns whether a key can be secret although it does not literally begin with a prefix.</summary>
+    private bool IsOtherSpelling(string key) => prefixes.Any(prefix => SettingPrefix.CanMatch(prefix, key)) && !BeginsWithAny(key, prefixes);
 
     /// <summary>Returns a secret key whose value an applied command stored as plaintext, or null.</summary>
     public string? FindUnencrypted(Command proposed, CommandResult result) => proposed switch
@@ -104,18 +159,21 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     };
 
     private string? FindUnencrypted(PutConfig put) => SecretKey.IsEncrypted(put.Value.Span) ? null
-        : IsDeclared(put.Key) ? put.Key
+        : IsDeclared(put.Key, put.Value.Span) ? put.Key
         : ReleaseNames.IsRelease(put.Key) && StoredRollout.Read(put.Key, put.Value.Span) is { State: RolloutState.Out } rollout
-            ? rollout.Changes.FirstOrDefault(change => change.After is not null && IsDeclared(change.Key))?.Key
+            ? rollout.Changes.FirstOrDefault(change => change.After is not null && IsDeclared(change.Key, change.After.ToBytes()))?.Key
         : null;
 
     public bool IsSecret(string key) => Keys.Count > 0 && IsBelowPrefix(key);
+
+    /// <summary>Returns whether a value that has been decrypted for a reader is secret.</summary>
+    public bool IsSecret(string key, ReadOnlySpan<byte> value) => IsSecret(key) || (Keys.Count > 0 && DefinesSecret(key, value));
 
     /// <summary>
     /// Returns whether the configuration entry is secret. If this silo has no encryption key, an entry is secret if
     /// another silo has encrypted it.
     /// </summary>
-    public bool IsSecret(ConfigEntry entry) => Keys.Count > 0 ? IsSecret(entry.Key) : IsEncrypted(entry);
+    public bool IsSecret(ConfigEntry entry) => IsSecret(entry.Key) || (IsEncrypted(entry) && (Keys.Count == 0 || IsOtherSpelling(entry.Key)));
 
     /// <summary>
     /// Returns the command with its secret values encrypted. The original is not modified, because it may be sent
@@ -218,7 +276,8 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
 
     // Plaintext that looks encrypted must be encrypted too. Otherwise, a read would mistake it for a corrupt secret.
     private bool MustEncrypt(PutConfig put) =>
-        HasPrefix(put.Key) || (IsBelowPrefix(put.Key) && RecordMightHaveSecrets(put)) || SecretKey.IsEncrypted(put.Value.Span);
+        HasPrefix(put.Key) || (IsBelowPrefix(put.Key) && RecordMightHaveSecrets(put)) || SecretKey.IsEncrypted(put.Value.Span)
+        || (Level >= FeatureLevels.SecretSpellings && DefinesSecret(put.Key, put.Value.Span));
 
     /// <summary>
     /// Returns whether a put writes rollout data that might contain a secret. Other records stay plaintext, so that a
@@ -227,14 +286,16 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     private bool RecordMightHaveSecrets(PutConfig put) => ReleaseNames.IsRelease(put.Key) && !EmptyRolloutRecorder.IsMarker(put.Key)
         && (StoredRollout.IsDraftKey(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { } record
             || record.Reason?.StartsWith("by ", StringComparison.Ordinal) == false
-            || record.Changes.Any(change => (change.Before ?? change.After) is not null && (change.LacksPreviousValue || HasPrefix(change.Key))));
+            || record.Changes.Any(change => (change.Before ?? change.After) is not null && Protects(change)));
 
-    /// <summary>Returns whether a key is under a secret prefix, even if no encryption key is configured.</summary>
-    public bool HasPrefix(string key) => Prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+    /// <summary>Returns whether a key literally begins with a secret prefix, even without an encryption key.</summary>
+    public bool HasPrefix(string key) => BeginsWithAny(key, Prefixes);
+
+    public static bool BeginsWithAny(string key, IReadOnlyList<string> some) => some.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
 
     // A settings rollout can contain secret values, so it counts as secret whenever any silo has an encryption key.
     private bool IsBelowPrefix(string key) =>
-        HasPrefix(key) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0 || Options?.MissingKeyId > 0));
+        HasPrefix(key) || (ReleaseNames.IsRelease(key) && IsKeyInUse);
 
     /// <summary>
     /// Validates a write of a secret value on a silo that has no encryption key. If another silo has a key, the result
@@ -251,7 +312,8 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
             : null;
 
     // A rollout's record can contain secret values, even if no encryption key is configured.
-    private bool IsMarked(ConfigEntry? entry) => entry is not null && (IsEncrypted(entry) || IsDeclared(entry.Key) || ReleaseNames.IsRelease(entry.Key));
+    private bool IsMarked(ConfigEntry? entry) =>
+        entry is not null && (IsEncrypted(entry) || IsDeclared(entry.Key, entry.Value.Span) || ReleaseNames.IsRelease(entry.Key));
 
     private static bool IsEncrypted(ConfigEntry? entry) => entry is not null && SecretKey.IsEncrypted(entry.Value.Span);
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Server.Rollouts;
@@ -5,41 +6,65 @@ using Coordinator.Server.Rollouts;
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// Provides the status warning about secrets that are stored as plaintext. A group is queried only after its keys have
+/// Provides the status warning about secrets that are stored as plaintext. A group is queried only after it has
 /// changed, so that polling the status does not keep it awake.
 /// </summary>
 internal sealed class UnencryptedSecretCounter(IReadOnlyList<GroupGateway> groups, EffectiveSecretOptions options)
 {
+    private const int MaxCachedPermissions = 1_000;
+
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromMilliseconds(500);
 
-    private readonly QueryAnswer?[] _counts = new QueryAnswer?[groups.Count];
+    private readonly UnencryptedSecrets?[] _found = new UnencryptedSecrets?[groups.Count];
+    private readonly ConcurrentDictionary<(Identity Caller, string Key, long CommitIndex), bool> _canRead = new();
 
-    /// <summary>Returns the warning, or null. It names no key, because every caller can read the status.</summary>
-    public async Task<SiloWarning?> FindWarningAsync(GroupStatus[] statuses)
+    /// <summary>Returns the warning, or null. It names only keys that the caller is allowed to read.</summary>
+    public async Task<SiloWarning?> FindWarningAsync(GroupStatus[] statuses, Identity caller)
     {
         using CancellationTokenSource timeout = new(QueryTimeout);
+        List<string> named = [];
         try
         {
             for (int group = 0; group < groups.Count; group++)
+            {
                 await CountAsync(group, statuses[group].Revision, timeout.Token);
+                foreach (string key in _found[group]?.Keys ?? [])
+                {
+                    if (caller.Operator || await CanReadAsync(groups[group], caller, key, statuses[group].CommitIndex, timeout.Token))
+                        named.Add(key);
+                }
+            }
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)
         {
             // The status must be available during an outage, so it uses the previous counts.
         }
-        long count = _counts.Sum(response => response?.Count ?? 0);
-        return count == 0 ? null : new SiloWarning { Code = "SecretsUnencrypted", Detail = $"{Describe(count)} {options.Remedy}" };
+        UnencryptedSecrets[] found = [.. _found.OfType<UnencryptedSecrets>().Where(some => some.Count > 0)];
+        if (found.Length == 0)
+            return null;
+        string remedy = options.RemedyFor(found.SelectMany(some => some.Keys), Math.Max(found[0].Level, statuses[0].Upgrade?.Level ?? 0));
+        return new SiloWarning { Code = "SecretsUnencrypted", Detail = $"{UnencryptedSecrets.Describe(found.Sum(some => some.Count), named)} {remedy}" };
     }
-
-    public static string Describe(long count) => count == 1 ? "1 secret is stored unencrypted." : $"{count} secrets are stored unencrypted.";
 
     private async Task CountAsync(int group, long revision, CancellationToken timeout)
     {
         string[] prefixes = [.. options.DeclaredPrefixes.Where(prefix => (GroupOfName.OfPrefix(prefix, groups.Count) ?? group) == group)];
-        if (prefixes.Length == 0 || _counts[group]?.Position?.Revision == revision || !groups[group].IsReady)
+        if (prefixes.Length == 0 || _found[group]?.Revision == revision || !groups[group].IsReady)
             return;
-        Query query = new() { Serializable = true, Identity = FailedRolloutCanceler.Cluster.Identity, InspectSecrets = new() { Prefixes = { prefixes } } };
-        if (await groups[group].QueryAsync(query, timeout) is { Error: ErrorCode.Ok } response)
-            _counts[group] = response;
+        _found[group] = await UnencryptedSecrets.FindAsync(new() { Prefixes = { prefixes } }, QueryAsync) ?? _found[group];
+
+        Task<QueryAnswer> QueryAsync(Query query) =>
+            groups[group].QueryAsync(new Query(query) { Serializable = true, Identity = FailedRolloutCanceler.Cluster.Identity }, timeout);
+    }
+
+    private async Task<bool> CanReadAsync(GroupGateway group, Identity caller, string key, long commitIndex, CancellationToken timeout)
+    {
+        if (_canRead.TryGetValue((caller, key, commitIndex), out bool canRead) || !group.IsReady)
+            return canRead;
+        if (_canRead.Count >= MaxCachedPermissions)
+            _canRead.Clear();
+        CheckAccess read = new() { Permission = Permission.Read, Kind = AccessKind.Config, Prefix = key };
+        QueryAnswer response = await group.QueryAsync(new Query { Serializable = true, Identity = caller, CheckAccess = read }, timeout);
+        return _canRead[(caller, key, commitIndex)] = response.Error == ErrorCode.Ok;
     }
 }

@@ -32,27 +32,13 @@ internal sealed class ValidatingGateway(
     private readonly SecretValueProtector _secrets = SecretValueProtector.Of(options, gateways);
     private bool _hasLoggedPlaintext;
 
-    private string PlaintextRemedy => options.Offline is null ? options.Secrets.Remedy : "To encrypt a secret, write it again with --key-file.";
-
     /// <summary>The number of Raft groups.</summary>
     public int Groups => gateways.Count;
 
     public IReadOnlyList<GroupGateway> Gateways => gateways;
 
-    /// <summary>
-    /// Returns whether the configuration key is secret. The value of a secret key is returned only to a caller that
-    /// requests that exact key.
-    /// </summary>
-    public bool IsSecret(string key) => _secrets.IsSecret(key);
-
-    /// <inheritdoc cref="IsSecret(string)"/>
-    public bool IsSecret(ConfigEntry entry) => _secrets.IsSecret(entry);
-
-    /// <summary>Returns whether a key is under a secret prefix, even if no encryption key is configured.</summary>
-    public bool HasSecretPrefix(string key) => _secrets.HasPrefix(key);
-
-    /// <inheritdoc cref="SecretValueProtector.IsDeclared"/>
-    public bool IsDeclaredSecret(string key) => _secrets.IsDeclared(key);
+    /// <summary>Decides which values are secret.</summary>
+    public SecretValueProtector Secrets => _secrets;
 
     /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
     public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
@@ -86,8 +72,8 @@ internal sealed class ValidatingGateway(
         command.SecretPrefixes = _secrets.PrefixesFor(command);
         return RequestMetrics.MeasureAsync(
             begunAt ?? RequestMetrics.Begin(), command.OperationCase,
-            options.Secrets.Pending is { } pending && DependsOn(pending, command)
-                ? RefreshAndExecuteAsync(pending, requestedGroup, command, caller, isCounted, abandoned)
+            (options.Secrets.Pending is { } pending && DependsOn(pending, command)) || _secrets.DependsOnLevel(command)
+                ? RefreshAndExecuteAsync(requestedGroup, command, caller, isCounted, abandoned)
                 : ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned),
             response => response.Result.Error);
     }
@@ -95,12 +81,11 @@ internal sealed class ValidatingGateway(
     private bool DependsOn(ConfiguredSecretOptions pending, Command command) => SecretValueProtector.Affects(command, options.Secrets.DeclaredPrefixes)
         || SecretValueProtector.Affects(command, pending.CheckedPrefixes) || RolloutRecordSanitizer.AreIn(command);
 
-    /// <summary>Executes a write after determining whether the configured options already apply to it.</summary>
-    private async Task<CommandAnswer> RefreshAndExecuteAsync(
-        ConfiguredSecretOptions pending, int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned)
+    /// <summary>Executes a write after determining which rules for secrets already apply to it.</summary>
+    private async Task<CommandAnswer> RefreshAndExecuteAsync(int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned)
     {
         if (CommandRules.CheckFromClient(command) is null && GroupRules.Route(command, requestedGroup, Groups) is { Refusal: null } route
-            && await pending.RefreshAsync(gateways[route.Group], abandoned) is { } failed)
+            && await _secrets.RefreshLevelAsync(gateways[route.Group], abandoned) is { } failed)
         {
             return new CommandAnswer { Result = new CommandResult { Error = failed.Error }, Message = failed.Message };
         }
@@ -137,8 +122,10 @@ internal sealed class ValidatingGateway(
         Command corrected = await CorrectRolloutRecordsAsync(group, command, caller, abandoned);
         await EraseFromRolloutRecordsAsync(group, command, caller, abandoned);
         Command encrypted = _secrets.Protect(corrected);
-        CommandAnswer response = await ValidateAndProposeAsync(group, command, encrypted, caller, abandoned);
+        CommandAnswer response = await CompareAndProposeAsync(group, command, encrypted, caller, abandoned);
         RecordRejections(command, caller, response.Result);
+        if (response.Result.Error == ErrorCode.Ok && FeatureFlagWriteAdvisor.AppliesTo(command))
+            response = await FeatureFlagWriteAdvisor.AdviseAsync(this, command, response, options.Offline is not null, abandoned);
         return await DescribeResultAsync(group, command, encrypted, caller, response, abandoned);
     }
 
@@ -157,6 +144,17 @@ internal sealed class ValidatingGateway(
         command.CompactConfig is { Key: { Length: > 0 } erased }
             ? RolloutSecretEraser.EraseKeyAsync(group, Groups, erased, caller, _secrets, abandoned)
             : Task.CompletedTask;
+
+    private Task<CommandAnswer> CompareAndProposeAsync(GroupGateway group, Command command, Command encrypted, Caller caller, CancellationToken abandoned) =>
+        command.Transaction?.Compares.Any(_secrets.MightCompareCiphertext) == true
+            ? EncryptedValueComparer.ExecuteAsync(group, _secrets, encrypted, ProposerOf(group, command, caller, abandoned), abandoned)
+            // The validator authorizes the caller's own basis before it adds that basis again.
+            : ValidateAndProposeAsync(
+                group, command, command.ValidationBasis is null ? encrypted : new Command(encrypted) { ValidationBasis = null }, caller, abandoned);
+
+    // A separate method, so that other commands do not allocate the closure.
+    private Func<Command, Task<CommandAnswer>> ProposerOf(GroupGateway group, Command command, Caller caller, CancellationToken abandoned) =>
+        decided => ValidateAndProposeAsync(group, command, decided, caller, abandoned);
 
     private Task<CommandAnswer> ValidateAndProposeAsync(GroupGateway group, Command command, Command encrypted, Caller caller, CancellationToken abandoned) =>
         options.Secrets.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
@@ -184,20 +182,25 @@ internal sealed class ValidatingGateway(
     {
         if (_secrets.FindUnencrypted(proposed, response.Result) is not { } key)
             return response;
+        string remedy = RemedyFor([key], _secrets.Level);
         if (!Interlocked.Exchange(ref _hasLoggedPlaintext, true))
-            logger.SecretNotEncrypted(key, PlaintextRemedy);
-        return new CommandAnswer(response) { SecretWarning = $"The secret {key} is stored unencrypted. {PlaintextRemedy}" };
+            logger.SecretNotEncrypted(key, remedy);
+        return new CommandAnswer(response) { SecretWarning = $"The secret {key} is stored unencrypted. {remedy}" };
     }
 
     /// <summary>A rollback restores the stored bytes, which are plaintext if they predate the encryption key.</summary>
     private async Task<CommandAnswer> WarnOfRestoredPlaintextAsync(GroupGateway group, string prefix, CommandAnswer response, CancellationToken abandoned)
     {
-        string[] restored = [.. _secrets.PrefixesAround(prefix).Prefixes.Select(secret => secret.Length > prefix.Length ? secret : prefix)];
-        Query query = new() { Identity = FailedRolloutCanceler.Cluster.Identity, InspectSecrets = new() { Prefixes = { restored } } };
-        return restored.Length > 0 && await group.QueryAsync(query, abandoned) is { Count: > 0 and var count }
-            ? new CommandAnswer(response) { SecretWarning = $"After the rollback, {UnencryptedSecretCounter.Describe(count)} {PlaintextRemedy}" }
+        InspectSecrets restored = new() { Prefixes = { _secrets.PrefixesAround(prefix).Prefixes }, Within = prefix };
+        return restored.Prefixes.Count > 0 && await UnencryptedSecrets.FindAsync(restored, ReadAsync) is { Count: > 0 } found
+            ? new(response) { SecretWarning = $"After the rollback, {UnencryptedSecrets.Describe(found.Count, [])} {RemedyFor(found.Keys, found.Level)}" }
             : response;
+
+        Task<QueryAnswer> ReadAsync(Query query) => group.QueryAsync(new Query(query) { Identity = FailedRolloutCanceler.Cluster.Identity }, abandoned);
     }
+
+    private string RemedyFor(IEnumerable<string> keys, int level) =>
+        options.Offline is { Keys.Count: 0 } ? "To encrypt a secret, write it again with --key-file." : options.Secrets.RemedyFor(keys, level);
 
     /// <inheritdoc cref="ExecuteAsync"/>
     /// <param name="showsSecrets">False if the values of secret keys will not be shown to any caller.</param>

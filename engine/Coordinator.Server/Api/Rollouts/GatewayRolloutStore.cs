@@ -57,6 +57,7 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
             null, new Command { Transaction = transaction, ValidationBasis = validation?.Basis }, caller, cancellationToken, IsCounted);
         validation?.AddWarning(response.ValidationWarning);
         validation?.AddWarning(response.SecretWarning);
+        validation?.AddWarning(response.FlagWarning);
         return response.Result.Error != ErrorCode.Ok
             ? throw CoordinatorExceptionFactory.Of(response.Result.Error, response.Message, quota: response.Result.Quota)
             : response.Result.Outcome == Outcome.DoneElse ? null

@@ -47,8 +47,6 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
         static RolloutState? StateOf(ConfigOperation operation) => operation.Put is { } put ? StoredRollout.Read(put.Key, put.Value.Span)?.State : null;
     }
 
-    public static bool IsSecret(RolloutSettingChange change, ValidatingGateway gateway) => change.LacksPreviousValue || gateway.HasSecretPrefix(change.Key);
-
     /// <summary>Returns a record without the secret values that its state no longer needs.</summary>
     public static StoredRollout WithoutSecrets(StoredRollout rollout, Func<RolloutSettingChange, bool> isSecret) => rollout.State switch
     {
@@ -131,7 +129,7 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
         && (next.State == RolloutState.Dropped
             || (next.Secrets is null && stored.Changes.Zip(next.Changes).All(pair => RolloutSettingValue.AreEqual(pair.First.After, pair.Second.After))));
 
-    private bool IsSecret(RolloutSettingChange change) => IsSecret(change, gateway);
+    private bool IsSecret(RolloutSettingChange change) => gateway.Secrets.Protects(change);
 
     /// <summary>
     /// Returns whether the upgrade is confirmed. Until then, the cluster can return to a version that needs all values

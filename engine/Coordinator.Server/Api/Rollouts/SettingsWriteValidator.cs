@@ -3,6 +3,7 @@ using Coordinator.Client;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
+using Coordinator.Contracts.Settings;
 using Coordinator.Grains;
 using Coordinator.Replica.State;
 using Coordinator.Server.Access;
@@ -59,7 +60,7 @@ internal static class SettingsWriteValidator
             return new CommandAnswer(await ValidatedSettingsWriteExecutor.ExecuteAsync(gateway, group, proposed, sources, abandoned))
             {
                 RequiresValidation = BranchesOf(command).Any(branch => branch.Any(operation => IsChecked(operation, prefixes))),
-                Encrypted = SecretValueProtector.PutsOf(command).All(put => gateway.IsSecret(put.Key)),
+                Encrypted = SecretValueProtector.PutsOf(proposed).All(put => SecretKey.IsEncrypted(put.Value.Span)),
             };
         }
         long began = Stopwatch.GetTimestamp();
@@ -190,8 +191,7 @@ internal static class SettingsWriteValidator
 
     private static bool IsChecked(ConfigOperation operation, IReadOnlyList<string> prefixes) =>
         TargetOf(operation) is { Length: > 0 } target && !ReleaseNames.IsRelease(target) && !PartitionedServiceKeyNames.IsRecord(target)
-            && prefixes.Any(prefix =>
-            target.StartsWith(prefix, StringComparison.Ordinal) || (operation.DeletePrefix is not null && prefix.StartsWith(target, StringComparison.Ordinal)));
+            && prefixes.Any(prefix => operation.DeletePrefix is null ? SettingPrefix.CanMatch(prefix, target) : SettingPrefix.Overlaps(prefix, target));
 
     /// <summary>Returns the key or prefix that an operation writes, or an empty string for a read.</summary>
     private static string TargetOf(ConfigOperation operation) => operation.Put?.Key ?? operation.Delete?.Key ?? operation.DeletePrefix?.Prefix ?? "";
@@ -230,7 +230,7 @@ internal static class SettingsWriteValidator
     private static IEnumerable<(string Prefix, RolloutSettingChange[] Changes)> DraftsOf(
         List<RolloutSettingChange> changes, IReadOnlyList<string> prefixes, int groups) =>
         from space in changes.Where(change => !ReleaseNames.IsRelease(change.Key)).GroupBy(change => change.Key[..(change.Key.IndexOf('/') + 1)])
-        where space.Any(change => prefixes.Any(prefix => change.Key.StartsWith(prefix, StringComparison.Ordinal)))
+        where space.Any(change => prefixes.Any(prefix => SettingPrefix.CanMatch(prefix, change.Key)))
         // With several groups, a draft must stay within one namespace. No instance follows a key outside a namespace.
         where groups == 1 || space.Key.Length > 0
         from change in space

@@ -40,7 +40,8 @@ internal static class ValidatedSettingsWriteExecutor
             IEnumerable<SettingsVersion> outdated = before[false].Select(source => new SettingsVersion { Prefix = source.Prefix, KeyCount = -1 });
             abandoned.ThrowIfCancellationRequested();
             mightStillCommit = true;
-            CommandAnswer response = await CommitAsync(group, new Command(proposed) { ValidationBasis = new() { Sources = { own, outdated } } }, abandoned);
+            ValidationBasis basis = new() { Sources = { own, outdated, proposed.ValidationBasis?.Sources ?? [] } };
+            CommandAnswer response = await CommitAsync(group, new Command(proposed) { ValidationBasis = basis }, abandoned);
             mightStillCommit = response.Result.Error == ErrorCode.OutcomeUnknown;
             if (response.Result.Error == ErrorCode.ReleaseNotChecked && isContended)
                 return new CommandAnswer(response) { Message = "Another validated write of settings is in progress. Nothing was changed. Try again." };

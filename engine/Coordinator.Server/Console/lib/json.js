@@ -24,7 +24,7 @@ export function jsonProblem(text) {
 }
 
 /** Removes comments and trailing commas outside of strings. */
-const plain = text =>
+export const plain = text =>
   text
     .replace(/("(?:\\.|[^"\\])*")|\/\/[^\n]*|\/\*[\s\S]*?\*\//g, (_, quoted) => quoted ?? ' ')
     .replace(/("(?:\\.|[^"\\])*")|,(?=\s*[}\]])/g, (_, quoted) => quoted ?? '');

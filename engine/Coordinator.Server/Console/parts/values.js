@@ -3,6 +3,7 @@
 
 import { h, render } from '../lib/dom.js';
 import { plural, sizeOf } from '../lib/format.js';
+import { changedSettings, fromFirstDifference } from '../lib/settings.js';
 import { diff } from './diff.js';
 import { wrapped } from './words.js';
 
@@ -68,8 +69,31 @@ export const isLong = ({ before = '', after = '' }) => [before, after].some(text
 const item = (change, prefix, values) =>
   h('li', { key: change.key }, h('span', { class: 'name' }, wrapped(change.key.slice(prefix.length) || change.key)), ' ', masked(change, values));
 
+/** Whether the previews of two values might end before the change. */
+export const needsComparison = (before, after) => before !== undefined && after !== undefined && isLong({ before, after });
+
+/** Renders the first settings that differ between two JSON values, or the first difference between two texts. */
+export function differences(before, after) {
+  const settings = changedSettings(before, after);
+  if (settings.length === 0) return pair(before, after);
+  return [
+    ...settings.slice(0, CHANGES_SHOWN).map(one => h('div', null, h('span', { class: 'setting' }, `${one.path} = `), pair(one.before, one.after))),
+    settings.length > CHANGES_SHOWN && h('small', null, `and ${plural(settings.length - CHANGES_SHOWN, 'other setting')}`),
+  ];
+}
+
+function pair(before, after) {
+  const [old, now] = needsComparison(before, after) ? fromFirstDifference(before, after) : [before, after];
+  return [
+    old === undefined ? quiet('not set') : preview(old, 'del', 'removed'),
+    quiet(' → '),
+    now === undefined ? quiet('deleted') : preview(now, 'ins', 'added'),
+  ];
+}
+
 function beforeAndAfter({ kind, before, after, secret: isSecret }) {
   if (isSecret) return [secret(), ' ', quiet({ add: 'added', update: 'changed', delete: 'deleted' }[kind])];
+  if (needsComparison(before, after)) return differences(before, after);
   const side = (text, tag, tone) => (text === undefined ? quiet('binary') : preview(text, tag, tone));
   return [
     kind === 'add' ? quiet('not set') : side(before, 'del', 'removed'),

@@ -8,7 +8,7 @@ import { ask } from '../parts/dialog.js';
 import { diff } from '../parts/diff.js';
 import { rollBackTo } from '../parts/rollback.js';
 import { showMore, table } from '../parts/table.js';
-import { isLong, masked, valueOf } from '../parts/values.js';
+import { differences, isLong, masked, needsComparison, valueOf } from '../parts/values.js';
 import { button, index, lacks, note, when, wrapped } from '../parts/words.js';
 
 const PAGE = 100;
@@ -96,9 +96,9 @@ function describe({ entry, previous, deleted }) {
   const side = (state, absence) => (state ? valueOf({ ...state, sensitive: false }) : quiet(absence));
   const [before, after] = [previous?.value, entry?.value];
   return masked({ sensitive: entry?.sensitive || previous?.sensitive, before }, () => [
-    side(previous, entry?.version === 1 ? 'not set' : 'no longer retained'),
-    quiet(' → '),
-    side(entry, 'deleted'),
+    ...(needsComparison(before, after)
+      ? differences(before, after)
+      : [side(previous, entry?.version === 1 ? 'not set' : 'no longer retained'), quiet(' → '), side(entry, 'deleted')]),
     isLong({ before, after }) && h('details', null, h('summary', { class: 'quiet' }, 'Differences'), diff(before ?? '', after ?? '')),
   ]);
 }

@@ -123,6 +123,8 @@ internal sealed class InstanceRolloutDriver
     public void HostBuilt(ApplicationHostMonitor host, CancellationToken stopping)
     {
         Hosts.Add(host);
+        // The report can now list the host's feature flags.
+        Reporter.Changed(isWaitedFor: false);
         // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
         Task validating = Task.Run(ValidateAsync, CancellationToken.None);
         if (HasAccepted)
@@ -203,6 +205,7 @@ internal sealed class InstanceRolloutDriver
         (report.Instance, report.Name) = (_instance, _name);
         report.InvalidOptions.AddRange(
             (Hosts.Current?.Hook?.InvalidOptions ?? []).Where(name => ResourceName.LabelProblem(name) is null).Take(ClusterRules.ReportedChecksMax));
+        FeatureFlagReporter.AddTo(report, Hosts.Current?.Configuration, _settings);
         return report;
     }
 

@@ -55,7 +55,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, EventStreamServ
         {
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.WriteResultJson,
-                new(result.Revision, result.Version, Client.ReleaseCheck.Of(response), response.SecretWarning is { Length: > 0 } warning ? warning : null));
+                new(result.Revision, result.Version, Client.ReleaseCheck.Of(response), WarningOf(response)));
         }
     }
 
@@ -72,8 +72,8 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, EventStreamServ
             command.DeleteConfig.ExpectedModifyRevision = revision;
         if (fields.Validate() is { } rejection)
             await ProblemDetailsWriter.WriteAsync(context, rejection);
-        else if (await HttpCommandExecutor.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision));
+        else if (await HttpCommandExecutor.ExecuteAsync(context, gateway, command, fields) is { Result: var result } response)
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.WriteResultJson, new(result.Revision, Warning: WarningOf(response)));
     }
 
     private async Task GetAsync(HttpContext context, RequestTarget target, string key)
@@ -91,7 +91,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, EventStreamServ
         HttpResponseWriter.SetHeader(context, "X-Coordinator-Modify-Revision", entry.ModifyRevision);
         if (entry.ModifyUnixMs != 0)
             context.Response.Headers["X-Coordinator-Modified-At"] = RevisionParameterResolver.TextOf(entry.ModifyUnixMs);
-        if (gateway.IsSecret(key))
+        if (gateway.Secrets.IsSecret(key, entry.Value.Span))
             context.Response.Headers["X-Coordinator-Secret"] = "true";
         if (marksSensitive && SecretSettingDetector.IsMasked(entry))
             context.Response.Headers["X-Coordinator-Sensitive"] = "true";
@@ -133,7 +133,7 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, EventStreamServ
         {
             IEnumerable<ConfigEntryJson> entries = response.Entries.Select(entry =>
                 new ConfigEntryJson(gateway.SessionsOf(response.Position),
-                    entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.IsSecret(entry), MarksSensitive: marksSensitive));
+                    entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.Secrets.IsSecret(entry), MarksSensitive: marksSensitive));
             await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.ConfigPageJson, list.CountOnly
                 ? new(Count: response.Count, Lost: LostKeysJson.Of(response))
                 : new(entries, response.More, Lost: LostKeysJson.Of(response)));
@@ -153,6 +153,8 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, EventStreamServ
         return new RequestRejection(ErrorCode.UnsupportedContentType,
             $"\"{request.ContentType}\" is not a valid media type of at most {Limits.LabelBytesMax} ASCII characters.");
     }
+
+    public static string? WarningOf(CommandAnswer response) => JsonValueFormatter.OmitEmpty($"{response.SecretWarning} {response.FlagWarning}".Trim());
 
     public static bool IsMediaType(string text) =>
         text.Length <= Limits.LabelBytesMax && text.All(c => c is >= ' ' and <= '~')

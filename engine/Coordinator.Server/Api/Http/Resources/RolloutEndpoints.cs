@@ -167,12 +167,12 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
     private IEnumerable<RolloutChangeJson>? ChangesOf(StoredRollout rollout) => rollout.State == RolloutState.Dropped
         ? null
         : rollout.Changes
-            .Select(change => RolloutRecordSanitizer.IsSecret(change, gateway)
+            .Select(change => gateway.Secrets.DefinesSecret(change)
                 ? ToJson(new SecretSettingChange(change.Key, IsNew: change.Revision == 0, IsDeletion: change.After is null))
                 : new RolloutChangeJson(
                     change.Key, KindOf(change.Before is null, change.After is null), change.Before?.Text, Base64Of(change.Before),
                     change.After?.Text, Base64Of(change.After),
-                    Sensitive: SecretSettingDetector.IsMasked(change.Key, change.Before?.Text, gateway.IsDeclaredSecret(change.Key))
+                    Sensitive: SecretSettingDetector.IsMasked(change.Key, change.Before?.Text, gateway.Secrets.IsDeclared(change))
                         || SecretSettingDetector.Holds(change.Key, change.After?.Text) ? true : null))
             .Concat(rollout.Secrets?.Select(ToJson) ?? []);
 

@@ -67,7 +67,8 @@ internal sealed class SearchEndpoints(ValidatingGateway gateway)
         IsHidden: entry.HasValueBytes && IsMasked(entry), IsFolder: entry.Version == 0);
 
     // A rollout's record can contain secret values, even if no encryption key is configured.
-    private bool IsMasked(ConfigEntry entry) => gateway.IsSecret(entry) || gateway.HasSecretPrefix(entry.Key) || ReleaseNames.IsRelease(entry.Key);
+    private bool IsMasked(ConfigEntry entry) =>
+        gateway.Secrets.IsSecret(entry) || gateway.Secrets.DefinesSecret(entry.Key, entry.Value.Span) || ReleaseNames.IsRelease(entry.Key);
 
     /// <summary>
     /// Searches the Raft groups in order until the page of results is full or the time limit is reached. If the request

@@ -29,7 +29,7 @@ internal sealed class StatusEndpoints(ValidatingGateway gateway, UnencryptedSecr
     {
         (GroupStatus[] groups, bool isReady) = (GetStatus(context), IsReady);
         IReadOnlyList<SiloWarning>? warnings = SiloWarnings.Of(context);
-        if (await secrets.FindWarningAsync(groups) is { } unencrypted)
+        if (await secrets.FindWarningAsync(groups, ClientApiServiceResolver.CallerOf(context).Identity) is { } unencrypted)
             warnings = [.. warnings ?? [], unencrypted];
         await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.StatusJson, StatusJson.Of(groups, isReady, warnings));
     }

@@ -26,7 +26,7 @@ internal sealed class TransactionEndpoints(ValidatingGateway gateway)
         {
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.TransactionResultJson,
-                ToJson(command.Transaction, response) with { Warning = response.SecretWarning is { Length: > 0 } warning ? warning : null });
+                ToJson(command.Transaction, response) with { Warning = ConfigEndpoints.WarningOf(response) });
         }
     }
 

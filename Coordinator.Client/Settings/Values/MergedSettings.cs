@@ -1,4 +1,8 @@
-namespace Coordinator.Configuration.Provider;
+using Coordinator.Client.Partitions;
+using Coordinator.Contracts;
+using Coordinator.Contracts.Settings;
+
+namespace Coordinator.Client.Settings.Values;
 
 /// <summary>
 /// The settings that result from merging all configuration keys, by path. When a value is replaced as a whole, its old
@@ -17,6 +21,15 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
 
     /// <summary>The secret values of the keys. Finding them is slow, and only a failure needs them.</summary>
     public Lazy<string[]> Secrets { get; init; } = new([]);
+
+    /// <summary>
+    /// Sorts entries by increasing precedence, and skips the internal keys that store rollouts and partitions.
+    /// </summary>
+    public static IEnumerable<ConfigEntry> InOrder(IEnumerable<ConfigEntry> entries, string prefix) => entries
+        .Where(entry => !ReleaseNames.IsRelease(entry.Key) && !PartitionedServiceKeyNames.IsRecord(entry.Key))
+        .OrderBy(entry => SettingPath.Depth(SettingPath.Of(entry.Key, prefix)))
+        .ThenBy(entry => entry.ModifyRevision)
+        .ThenBy(entry => entry.Key, StringComparer.Ordinal);
 
     public void Take(ParsedConfigEntry setting)
     {

@@ -1,6 +1,4 @@
-using Coordinator.Contracts;
-
-namespace Coordinator.Configuration;
+namespace Coordinator.Contracts.Settings;
 
 /// <summary>
 /// Maps keys to setting paths. The separators '/' (keys), ':' (.NET) and "__" (environment variables) are equivalent.
@@ -14,7 +12,12 @@ internal static class SettingPath
     /// The name of the key that has the empty path. Its JSON object holds the top-level settings whose names cannot be
     /// part of a key, such as "//" or a literal "Db__Port".
     /// </summary>
-    private const string RootKey = "@root";
+    public const string RootKey = "@root";
+
+    public static IReadOnlyList<string> Separators { get; } = ["/", Separator, "__"];
+
+    /// <summary>Returns whether a name is empty or ends with a separator.</summary>
+    public static bool IsPrefix(string name) => name.Length == 0 || Separators.Any(separator => name.EndsWith(separator, StringComparison.Ordinal));
 
     /// <summary>Normalizes a key prefix. An empty prefix matches all keys.</summary>
     /// <exception cref="ArgumentException">No valid key can have the prefix.</exception>
@@ -23,7 +26,7 @@ internal static class SettingPath
         ArgumentNullException.ThrowIfNull(prefix);
         // Remove a leading '/'. No key begins with that character, so the prefix would otherwise match nothing.
         string text = prefix.Trim().TrimStart('/');
-        if (text.Length > 0 && !text.EndsWith('/') && !text.EndsWith(':') && !text.EndsWith("__", StringComparison.Ordinal))
+        if (!IsPrefix(text))
             text += "/";
         return (ResourceName.PrefixProblem(text) ?? (text.Length > 0 ? ResourceName.Problem(text + "x") : null)) is { } problem
             ? throw new ArgumentException($"\"{prefix}\" is not a valid key prefix. {problem}", nameof(prefix))
@@ -34,6 +37,21 @@ internal static class SettingPath
 
     public static string Of(string name) =>
         name.Replace("__", Separator, StringComparison.Ordinal).Replace("/", Separator, StringComparison.Ordinal);
+
+    /// <summary>Returns the path of a key, including the application's prefix.</summary>
+    public static string OfWholeKey(string key) =>
+        Of(key) is var path && path.AsSpan(path.LastIndexOf(':') + 1) is "" or RootKey ? ParentOf(path) ?? "" : path;
+
+    /// <summary>Returns the part of a key before a segment, or null if the key has no such segment.</summary>
+    public static string? PrefixBefore(string key, string segment)
+    {
+        for (int at = 0; (at = key.IndexOf(segment, at, StringComparison.OrdinalIgnoreCase)) >= 0; at++)
+        {
+            if (IsPrefix(key[..at]) && Split(Of(key[at..]))[0].Length == segment.Length)
+                return key[..at];
+        }
+        return null;
+    }
 
     public static string Join(string parent, string child) => parent.Length == 0 ? child : parent + Separator + child;
 
@@ -51,19 +69,11 @@ internal static class SettingPath
 
     public static int Depth(string path) => path.Length == 0 ? 0 : path.AsSpan().Count(':') + 1;
 
-    /// <summary>
-    /// Returns the key for a new setting, using the same separator as the prefix, unless the setting comes with its own
-    /// key.
-    /// </summary>
-    /// <exception cref="ArgumentException">The resulting key is invalid.</exception>
-    public static string ToKey(string prefix, Setting setting)
+    /// <summary>Returns the key for a new setting, using the same separator as the prefix.</summary>
+    public static string ToKey(string prefix, string path)
     {
-        string path = setting.Path;
         string separator = prefix.EndsWith(':') ? ":" : prefix.EndsWith("__", StringComparison.Ordinal) ? "__" : "/";
-        string key = prefix + (path.Length == 0 ? RootKey : setting.SourceKey ?? Of(path).Replace(Separator, separator, StringComparison.Ordinal));
-        return ResourceName.Problem(key) is { } problem
-            ? throw new ArgumentException($"The setting \"{path}\" cannot be stored as \"{key}\". {problem}", nameof(setting))
-            : key;
+        return prefix + (path.Length == 0 ? RootKey : Of(path).Replace(Separator, separator, StringComparison.Ordinal));
     }
 
     /// <summary>

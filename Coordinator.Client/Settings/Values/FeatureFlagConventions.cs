@@ -1,4 +1,6 @@
-namespace Coordinator.Configuration.Provider;
+using Coordinator.Contracts.Settings;
+
+namespace Coordinator.Client.Settings.Values;
 
 /// <summary>
 /// Helpers for Microsoft.FeatureManagement feature flags. A flag has either an on/off value (a switch) or conditions

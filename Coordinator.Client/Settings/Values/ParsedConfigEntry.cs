@@ -1,8 +1,6 @@
 using System.Text.Json;
-using Coordinator.Client;
-using Coordinator.Client.Settings;
 
-namespace Coordinator.Configuration.Provider;
+namespace Coordinator.Client.Settings.Values;
 
 /// <summary>
 /// The settings that one key's value produces. A plain value produces a single setting, and a JSON document produces
