@@ -96,6 +96,35 @@ public sealed class ArchiveTests
     }
 
     [Fact]
+    public void Authors_outlast_the_audit_log_the_watch_buffer_and_an_erasure()
+    {
+        Apply(new() { Identity = new() { Name = "ann" }, Client = "laptop", PutConfig = new() { Key = "app/a" } });
+        Apply(new() { Identity = new() { Name = "bob" }, PutConfig = new() { Key = "app/a" } });
+        Apply(new() { Identity = new() { Address = "10.0.0.7" }, DeleteConfig = new() { Key = "app/a" } });
+        Apply(new() { Identity = new() { Name = "bob" }, PutConfig = new() { Key = "app/b" } });
+        for (int i = 0; i < AuditLog.DefaultRetainedRecords; i++)
+            Put("busy/a", "1");
+
+        Assert.Equal("bob|10.0.0.7|bob|ann, laptop", AuthorsAfterRestart());
+        Advance(2 * Day);
+        Assert.Equal("bob|10.0.0.7|bob|ann, laptop", AuthorsAfterRestart());
+        Apply(new() { CompactConfig = new() { Key = "app/a" } });
+        Assert.Equal("bob|10.0.0.7|ann, laptop", AuthorsAfterRestart());
+    }
+
+    [Fact]
+    public void Changes_from_before_level_14_take_their_authors_from_the_audit_log()
+    {
+        _group = new(CoordinationState.Create(StateSettings.Default, _group.State.Membership, 1, new Term(1), featureLevel: 13));
+        Apply(new() { Identity = new() { Name = "ann" }, Client = "laptop", PutConfig = new() { Key = "app/a" } });
+        Assert.Equal("", _group.State.Config.Find("app/a")!.Author);
+        Apply(new() { RaiseFeatureLevel = new() { Level = 14 } });
+        Apply(new() { Client = new string('x', 255) + "\U0001F600", PutConfig = new() { Key = "app/a" } });
+
+        Assert.Equal($"{new string('x', 255)}|ann, laptop", AuthorsAfterRestart());
+    }
+
+    [Fact]
     public void Before_level_13_erasing_and_skipping_are_read_as_an_earlier_version_reads_them()
     {
         Command erase = new() { CompactConfig = new() { Key = "a" } }, skip = new() { RollBackConfig = new() { Revision = 1, SkipLost = true } };
@@ -252,6 +281,13 @@ public sealed class ArchiveTests
     {
         command.UnixMs = _nowUs / 1000;
         return _group.Apply(command, _nowUs);
+    }
+
+    private string AuthorsAfterRestart()
+    {
+        CoordinationState loaded = _group.Copy().State;
+        Assert.Equal((_group.State.ContentsHash(), _group.State.Bytes), (loaded.ContentsHash(), loaded.Bytes));
+        return string.Join('|', loaded.Query(new Query { ListConfigHistory = new() { Prefix = "app/" } }).ConfigChanges.Select(change => change.Author));
     }
 
     private void Advance(long us) => _group.Advance(_nowUs += us);

@@ -167,9 +167,7 @@ public sealed partial class CoordinationState
     {
         Holdings.EndAllOf(session, reason, context);
         Jobs.EndAllOf(session, reason, context);
-        long revisionBefore = Revision;
-        ConfigCommands.EndSession(session, context);
-        RecordKeysOf(session, revisionBefore, context);
+        DeleteKeysOf(session, context);
         Sessions.Remove(session);
         context.Effects.SessionsEnded.Add(new EndedSession(session.Id, reason));
     }
@@ -458,7 +456,7 @@ public sealed partial class CoordinationState
     private StoredCommandResult Configure(Command command, Session? session, in EntryApplyContext context)
     {
         long revisionBefore = Revision;
-        StoredCommandResult result = ConfigCommands.Execute(command, session, context);
+        StoredCommandResult result = ConfigCommands.Execute(command, session, WithAuthor(context, command.Identity, ClientOf(command, context)));
         if (result.Error == ErrorCode.Ok && command.SecretPrefixes is { } secrets && context.Level >= FeatureLevels.SettingsArchive)
             Config.Archive.AddSecretPrefixes(secrets.Prefixes, secrets.KeyId);
         if (result.Error == ErrorCode.Ok && IsRecorded(context))

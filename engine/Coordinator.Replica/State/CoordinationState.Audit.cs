@@ -19,14 +19,21 @@ public sealed partial class CoordinationState
     /// </summary>
     private bool IsRecorded(in EntryApplyContext context) => Access.IsEnabled || context.Level >= FeatureLevels.TimesOfDay;
 
-    /// <summary>Audits the deletion of the keys that were bound to an ended session.</summary>
-    private void RecordKeysOf(Session session, long revisionBefore, in EntryApplyContext context)
+    /// <summary>Deletes the keys that were bound to an ended session, in the name of its owner.</summary>
+    private void DeleteKeysOf(Session session, in EntryApplyContext context)
     {
-        if (Revision == revisionBefore || !IsRecorded(context))
+        if (Config.KeysOf(session.Id).Count == 0)
             return;
         var owner = new Identity { Name = session.Owner.Name, Operator = session.Owner.IsOperator };
-        RecordKeys(owner, session.Metadata, revisionBefore, omitsRollouts: false, context);
+        long revisionBefore = Revision;
+        ConfigCommands.EndSession(session, WithAuthor(context, owner, session.Metadata));
+        if (IsRecorded(context))
+            RecordKeys(owner, session.Metadata, revisionBefore, omitsRollouts: false, context);
     }
+
+    private EntryApplyContext WithAuthor(in EntryApplyContext context, Identity? who, string client) => context.Level < FeatureLevels.StoredAuthors
+        ? context
+        : context with { Author = Config.Authors.Intern(ConfigAuthorTable.Describe(AuditLog.NameOf(who, context.Level), client, who?.Address ?? "")) };
 
     /// <summary>Audits a configuration command: first its action, if any, and then each key that it changed.</summary>
     private void RecordConfiguration(Command command, long revisionBefore, in EntryApplyContext context)

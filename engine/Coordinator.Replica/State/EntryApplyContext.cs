@@ -18,6 +18,9 @@ internal readonly record struct EntryApplyContext(long Index, long LogTimeUs, Ap
     /// </summary>
     public Principal? Caller { get; init; }
 
+    /// <summary>The author that changes of keys store, or <see langword="null"/> for none.</summary>
+    public string? Author { get; init; }
+
     /// <summary>Adds a duration to a log time, saturating at <see cref="long.MaxValue"/>.</summary>
     public static long After(long fromUs, long spanUs) => fromUs > long.MaxValue - spanUs ? long.MaxValue : fromUs + spanUs;
 }

@@ -185,6 +185,9 @@ public static class FeatureLevels
     /// <summary>The level from which one key's history can be erased, and a rollback can skip lost values.</summary>
     internal const int HistoryErasure = 13;
 
+    /// <summary>The level from which each change of a key stores its author.</summary>
+    internal const int StoredAuthors = 14;
+
     /// <summary>The level from which every application reads the options for secrets from its configuration.</summary>
     internal const int ConfiguredSecrets = 13;
 

@@ -10,6 +10,7 @@ internal static class ConfigValueTamperer
     {
         ConfigRecord record = state.Config.Find(key)!;
         state.Config.Records.Replace(key, ConfigRecord.Of(
-            value, record.ContentType, record.Version, record.CreateRevision, record.ModifyRevision, record.SessionId, record.Writer, record.ModifyUnixMs));
+            value, record.ContentType, record.Version, record.CreateRevision, record.ModifyRevision, record.SessionId, record.Writer, record.ModifyUnixMs,
+            record.Author));
     }
 }

@@ -120,7 +120,7 @@ internal sealed class AuditLog : ILargeStateSection
         _start = 0;
     }
 
-    private static string NameOf(Identity? who, int level) => who is null ? ""
+    public static string NameOf(Identity? who, int level) => who is null ? ""
         : level >= FeatureLevels.OperatorsToldApart ? AccessRules.RecordedName(who)
         : who.Name;
 

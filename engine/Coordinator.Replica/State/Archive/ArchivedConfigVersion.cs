@@ -26,13 +26,18 @@ internal sealed class ArchivedConfigVersion
     /// <param name="recordHash">The result of <see cref="ConfigRecord.HashWith"/>, if the caller has it.</param>
     public ArchivedConfigVersion(
         ArchivedConfigVersionKind kind, string key, ConfigRecord? record, TimestampedRevision start, TimestampedRevision end, long endLogTimeUs,
-        ulong? recordHash = null)
+        (string Start, string End) authors, ulong? recordHash = null)
     {
-        (Kind, Key, Record, Start, End, EndLogTimeUs) = (kind, key, record, start, end, endLogTimeUs);
+        (Kind, Key, Record, Start, End, EndLogTimeUs, Authors) = (kind, key, record, start, end, endLogTimeUs, authors);
         Bytes = FixedBytes + key.Length + (record is null ? 0 : record.ValueSpan.Length + record.ContentType.Length);
         var hash = new StateHash(recordHash ?? record?.HashWith(key) ?? StateHash.Of(key));
         foreach (long number in (ReadOnlySpan<long>)[(long)kind, start.Revision, start.UnixMs, end.Revision, end.UnixMs, endLogTimeUs])
             hash.Add(number);
+        if (authors is not ("", ""))
+        {
+            hash.Add(authors.Start);
+            hash.Add(authors.End);
+        }
         Hash = hash.Value;
     }
 
@@ -48,6 +53,9 @@ internal sealed class ArchivedConfigVersion
     public TimestampedRevision End { get; }
 
     public long EndLogTimeUs { get; }
+
+    /// <summary>The authors of the two revisions, which remain when the value is discarded.</summary>
+    public (string Start, string End) Authors { get; }
 
     public int Bytes { get; }
 

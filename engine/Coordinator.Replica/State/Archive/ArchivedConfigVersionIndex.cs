@@ -120,19 +120,20 @@ internal sealed class ArchivedConfigVersionIndex
     /// <returns>The number of bytes by which the marker grew.</returns>
     private int MarkLost(ConfigArchiveUsage owner, Node node, ArchivedConfigVersionKind kind, string name)
     {
-        TimestampedRevision start = node.Value.Start;
+        ArchivedConfigVersion first = node.Value;
         int bytesBefore = owner.Lost?.Value.Bytes ?? 0;
         Hash -= node.Value.Hash;
         if (owner.Lost is { } other)
         {
             Hash -= other.Value.Hash;
-            if (other.Value.Start.Revision < start.Revision)
-                start = other.Value.Start;
+            if (other.Value.Start.Revision < first.Start.Revision)
+                first = other.Value;
             if (other.Value.End.Revision > node.Value.End.Revision)
                 (node, other) = (other, node);
             Unlink(other);
         }
-        node.Value = new ArchivedConfigVersion(kind, name, record: null, start, node.Value.End, node.Value.EndLogTimeUs);
+        node.Value = new ArchivedConfigVersion(
+            kind, name, record: null, first.Start, node.Value.End, node.Value.EndLogTimeUs, (first.Authors.Start, node.Value.Authors.End));
         owner.Lost = node;
         Hash += node.Value.Hash;
         return node.Value.Bytes - bytesBefore;

@@ -55,7 +55,7 @@ internal sealed class ConfigArchive
         Versions.Add(new ArchivedConfigVersion(
             change.After is null ? ArchivedConfigVersionKind.Deleted : ArchivedConfigVersionKind.Replaced, change.Key, before,
             new TimestampedRevision(before.ModifyRevision, before.ModifyUnixMs), new TimestampedRevision(change.Revision, change.UnixMs), change.LogTimeUs,
-            change.BeforeHash));
+            (before.Author, change.Author), change.BeforeHash));
     }
 
     public void AddSecretPrefixes(IEnumerable<string> prefixes, uint keyId)

@@ -9,13 +9,15 @@ namespace Coordinator.Replica.State;
 internal static class ConfigAuditMatcher
 {
     /// <summary>Returns a function that names the author of each given change, or returns an empty string.</summary>
+    /// <remarks>Only changes from before <see cref="FeatureLevels.StoredAuthors"/> need the audit log.</remarks>
     public static Func<RetainedConfigChange, string> FindAuthors(AuditLog audit, RetainedConfigChange[] changes)
     {
-        HashSet<long> times = [.. changes.Select(change => change.At.UnixMs).Where(unixMs => unixMs != 0)];
+        HashSet<long> times = [.. changes.Where(change => change.Author.Length == 0).Select(change => change.At.UnixMs).Where(unixMs => unixMs != 0)];
         ILookup<(string, long), AuditEntry> records = audit.Entries.Where(entry => times.Contains(entry.UnixMs) && IsOfKey(entry.Change.Action))
             .ToLookup(entry => (entry.Change.Name, entry.UnixMs));
-        return change => records[(change.Key, change.At.UnixMs)].Where(entry => HasVersion(change, entry.Change.NewVersion))
-            .Select(AuthorOf).Distinct().ToArray() is [var only] ? only : change.Record?.Writer ?? "";
+        return change => change.Author.Length > 0 ? change.Author
+            : records[(change.Key, change.At.UnixMs)].Where(entry => HasVersion(change, entry.Change.NewVersion))
+                .Select(AuthorOf).Distinct().ToArray() is [var only] ? only : change.Record?.Writer ?? "";
     }
 
     public static void AddRevisions(ConfigStore store, IEnumerable<AuditRecord> records)
@@ -35,6 +37,5 @@ internal static class ConfigAuditMatcher
     private static bool HasVersion(RetainedConfigChange change, long version) =>
         change.Record is { } record ? record.Version == version : change.IsDeletion == (version == 0);
 
-    private static string AuthorOf(AuditEntry entry) =>
-        string.Join(", ", new[] { entry.Caller, entry.SessionMetadata }.Where(part => part.Length > 0).DefaultIfEmpty(entry.Address));
+    private static string AuthorOf(AuditEntry entry) => ConfigAuthorTable.Describe(entry.Caller, entry.SessionMetadata, entry.Address);
 }

@@ -2,11 +2,12 @@ namespace Coordinator.Replica.State;
 
 /// <summary>A put or deletion that the watch buffer, the archive or the record of a key still shows.</summary>
 /// <param name="Record">The written record, or null for a deletion or a discarded value.</param>
-internal readonly record struct RetainedConfigChange(string Key, TimestampedRevision At, ConfigRecord? Record, bool IsDeletion)
+internal readonly record struct RetainedConfigChange(string Key, TimestampedRevision At, ConfigRecord? Record, bool IsDeletion, string Author)
 {
-    public static RetainedConfigChange Of(ConfigChange change) => new(change.Key, new(change.Revision, change.UnixMs), change.After, change.After is null);
+    public static RetainedConfigChange Of(ConfigChange change) =>
+        new(change.Key, new(change.Revision, change.UnixMs), change.After, change.After is null, change.Author);
 
-    public static RetainedConfigChange Of(string key, ConfigRecord record) => new(key, new(record.ModifyRevision, record.ModifyUnixMs), record, false);
+    public static RetainedConfigChange Of(string key, ConfigRecord record) => new(key, new(record.ModifyRevision, record.ModifyUnixMs), record, false, record.Author);
 
     /// <summary>Returns all retained changes of a key, oldest first.</summary>
     public static IEnumerable<RetainedConfigChange> AllOf(ConfigStore store, string key)
@@ -26,15 +27,15 @@ internal readonly record struct RetainedConfigChange(string Key, TimestampedRevi
     {
         if (key.Lost?.Value is { } lost)
         {
-            yield return new(key.Name, lost.Start, null, IsDeletion: false);
+            yield return new(key.Name, lost.Start, null, IsDeletion: false, lost.Authors.Start);
             if (store.FindAt(key.Name, lost.End.Revision) is null)
-                yield return new(key.Name, lost.End, null, IsDeletion: true);
+                yield return new(key.Name, lost.End, null, IsDeletion: true, lost.Authors.End);
         }
         foreach (ArchivedConfigVersion version in key.Versions.Select(node => node.Value))
         {
             yield return Of(key.Name, version.Record!);
             if (version.Kind == ArchivedConfigVersionKind.Deleted)
-                yield return new(key.Name, version.End, null, IsDeletion: true);
+                yield return new(key.Name, version.End, null, IsDeletion: true, version.Authors.End);
         }
     }
 }

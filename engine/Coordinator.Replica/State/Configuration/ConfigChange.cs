@@ -4,7 +4,7 @@ namespace Coordinator.Replica.State;
 /// The change that one revision made to one key. <see cref="Before"/> and <see cref="After"/> are never both
 /// <see langword="null"/>, and <see cref="After"/> was written by this revision.
 /// </summary>
-internal sealed class ConfigChange(string key, long revision, long logTimeUs, long unixMs, ConfigRecord? before, ConfigRecord? after)
+internal sealed class ConfigChange(string key, long revision, long logTimeUs, long unixMs, ConfigRecord? before, ConfigRecord? after, string author)
 {
     public string Key { get; } = key;
 
@@ -24,6 +24,9 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
     /// <summary>The new record, or <see langword="null"/> if the key was deleted.</summary>
     public ConfigRecord? After { get; } = after;
 
+    /// <inheritdoc cref="ConfigRecord.Author"/>
+    public string Author { get; } = author;
+
     /// <summary>
     /// The running sum of the hashes of all changes in the local history, up to and including this change. The
     /// difference between two such sums is the hash of the changes in between. After a compaction, one subtraction is
@@ -40,6 +43,9 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
     /// </summary>
     public long Bytes => Key.Length + (Before is null ? 0 : Before.ValueSpan.Length + Before.ContentType.Length);
 
+    /// <summary>Returns a copy without the running sums, and computes its hash again.</summary>
+    public ConfigChange Copy() => new(Key, Revision, LogTimeUs, UnixMs, Before, After, Author);
+
     public ulong Hash()
     {
         var hash = new StateHash(BeforeHash);
@@ -47,6 +53,8 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
         hash.Add(LogTimeUs);
         if (UnixMs != 0)
             hash.Add(UnixMs);
+        if (After is null && Author.Length > 0)
+            hash.Add(Author);
         return hash.Value;
     }
 }

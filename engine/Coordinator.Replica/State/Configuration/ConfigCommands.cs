@@ -37,7 +37,7 @@ internal sealed class ConfigCommands(ConfigStore store)
     /// <summary>Deletes all keys that are bound to a session, in one revision.</summary>
     public void EndSession(Session session, in EntryApplyContext context)
     {
-        var draft = new PendingConfigRevision(store, context.UnixMs);
+        var draft = new PendingConfigRevision(store, context.UnixMs, author: context.Author);
         draft.DeleteKeysOf(session.Id);
         store.Commit(draft, context.LogTimeUs);
     }
@@ -58,7 +58,7 @@ internal sealed class ConfigCommands(ConfigStore store)
             return StoredCommandResult.Rejected(ErrorCode.ConditionFailed);
         }
 
-        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller, context.Author);
         if (draft.Put(put, session) is not ErrorCode.Ok and var error)
             return StoredCommandResult.Rejected(error);
         StoredCommandResult result = Commit(draft, context);
@@ -78,7 +78,7 @@ internal sealed class ConfigCommands(ConfigStore store)
 
         if (before is null)
             return StoredCommandResult.Rejected(ErrorCode.KeyNotFound);
-        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller, context.Author);
         draft.Delete(delete.Key, session, out _);
         return Commit(draft, context);
     }
@@ -111,7 +111,7 @@ internal sealed class ConfigCommands(ConfigStore store)
             return StoredCommandResult.Rejected(unreadable);
         if (store.IsBeforeBuffer(rollBack.Revision))
             return RollBackFromArchive(rollBack, context);
-        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller, context.Author);
         BlockSortedMap<string, ConfigChangeQueue, OrdinalKeyComparer>.Cursor keys = store.History.ByKey.From(rollBack.Prefix);
         while (keys.MoveNext() && keys.Key.StartsWith(rollBack.Prefix, StringComparison.Ordinal))
         {
@@ -130,7 +130,7 @@ internal sealed class ConfigCommands(ConfigStore store)
     {
         if (!rollBack.SkipLost && ConfigArchiveQueries.FindLost(store, rollBack.Prefix, rollBack.Revision).Count > 0)
             return StoredCommandResult.Rejected(ErrorCode.Compacted);
-        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller, context.Author);
         // The archive does not list the keys that were created since, so visit both the former and the current keys.
         foreach (long revision in (ReadOnlySpan<long>)[rollBack.Revision, 0])
         {

@@ -53,6 +53,9 @@ internal class ConfigRecord
     /// </summary>
     public virtual string? Writer => null;
 
+    /// <summary>Describes who made this change. The text is empty if no author was stored.</summary>
+    public string Author { get; private init; } = "";
+
     /// <summary>
     /// Creates a record, using a subclass only if the key has a writer or is bound to a session. This saves memory for
     /// plain keys.
@@ -60,17 +63,19 @@ internal class ConfigRecord
     /// <param name="sessionId">The session to bind the key to, or 0 for none.</param>
     public static ConfigRecord Of(
         ByteString value, string contentType, long version, long createRevision, long modifyRevision, long sessionId, string? writer = null,
-        long modifyUnixMs = 0) =>
-        sessionId != 0 ? new SessionBoundConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, sessionId, writer)
-        : writer is not null ? new ConfigRecordWithAuthor(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
-        : new ConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs);
+        long modifyUnixMs = 0, string author = "") =>
+        sessionId != 0
+            ? new SessionBoundConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, sessionId, writer) { Author = author }
+        : writer is not null ? new ConfigRecordWithWriter(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer) { Author = author }
+        : new ConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs) { Author = author };
 
     /// <summary>Returns the number of bytes that count against a quota for this key.</summary>
     public long SizeWith(string key) => Encoding.UTF8.GetByteCount(key) + _value.Length + Encoding.UTF8.GetByteCount(ContentType);
 
     public bool HasSameContents(ConfigRecord other) =>
         ModifyRevision == other.ModifyRevision && CreateRevision == other.CreateRevision && Version == other.Version && ModifyUnixMs == other.ModifyUnixMs
-        && SessionId == other.SessionId && Writer == other.Writer && ContentType == other.ContentType && ValueSpan.SequenceEqual(other.ValueSpan);
+        && SessionId == other.SessionId && Writer == other.Writer && ContentType == other.ContentType && Author == other.Author
+        && ValueSpan.SequenceEqual(other.ValueSpan);
 
     public ulong HashWith(string key)
     {
@@ -85,6 +90,8 @@ internal class ConfigRecord
             hash.Add(writer);
         if (ModifyUnixMs != 0)
             hash.Add(ModifyUnixMs);
+        if (Author.Length > 0)
+            hash.Add(Author);
         return hash.Value;
     }
 
@@ -100,7 +107,7 @@ internal class ConfigRecord
 /// A configuration record that stores the identity of its writer. Like <see cref="SessionBoundConfigRecord"/>, it is a
 /// separate type so that plain records use no memory for the additional field.
 /// </summary>
-internal class ConfigRecordWithAuthor(
+internal class ConfigRecordWithWriter(
     ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs, string? writer)
     : ConfigRecord(value, contentType, version, createRevision, modifyRevision, modifyUnixMs)
 {
@@ -111,7 +118,7 @@ internal class ConfigRecordWithAuthor(
 internal sealed class SessionBoundConfigRecord(
     ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs, long sessionId,
     string? writer)
-    : ConfigRecordWithAuthor(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
+    : ConfigRecordWithWriter(value, contentType, version, createRevision, modifyRevision, modifyUnixMs, writer)
 {
     public override long SessionId { get; } = sessionId;
 }

@@ -33,6 +33,8 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
 
     public ConfigArchive Archive { get; } = new();
 
+    public ConfigAuthorTable Authors { get; } = new();
+
     /// <summary>The revision before which nothing can be read.</summary>
     public long OldestRevision => Archive.IsEnabled ? Archive.Oldest.Revision : History.CompactedRevision;
 
@@ -50,7 +52,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     /// The approximate size of all keys in a snapshot, excluding the history, which has its own limit. It is an
     /// estimate and is not part of the replicated state.
     /// </summary>
-    public long Bytes => _recordBytes + ((long)_records.Count * FixedBytes);
+    public long Bytes => _recordBytes + Authors.Bytes + ((long)_records.Count * FixedBytes);
 
     /// <summary>Whether this store has ever used a record of another replica.</summary>
     public bool SharesRecords { get; private set; }
@@ -114,7 +116,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
             // Reuse the stored key string, so that the history does not keep a copy for each change.
             string key = _records.TryGet(named, out string? kept, out ConfigRecord? before) ? kept : named;
             ConfigRecord? after = drafted is null ? null : Share(ref key, drafted);
-            var change = new ConfigChange(key, Revision, logTimeUs, draft.UnixMs, before, after);
+            var change = new ConfigChange(key, Revision, logTimeUs, draft.UnixMs, before, after, draft.Author);
             if (before is not null)
                 Remove(key, before, change.BeforeHash, isReplaced: after is not null);
             if (after is not null)
@@ -198,7 +200,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
         (_recordsHash, _recordBytes, SharesRecords) = (parsed.Hash, parsed.Bytes, _records.Count > 0);
         BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = _records.All();
         while (records.MoveNext())
-            Bind(records.Key, records.Current);
+            Index(records.Key, records.Current);
     }
 
     public ParsedSnapshotConfigKeys ToParsedKeys(int end) => new(_records.Copy(), _recordsHash, _recordBytes, end);
@@ -235,11 +237,12 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
         _recordsHash += record.HashWith(key);
         _recordBytes += SizeOf(key, record);
         quotas.Count(key, record, 1);
-        Bind(key, record);
+        Index(key, record);
     }
 
-    private void Bind(string key, ConfigRecord record)
+    private void Index(string key, ConfigRecord record)
     {
+        Authors.Count(record.Author, 1);
         if (record.SessionId == 0)
             return;
         if (!_bySession.TryGet(record.SessionId, out SortedSet<string>? keys))
@@ -254,6 +257,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
         _recordsHash -= hash;
         _recordBytes -= SizeOf(key, record);
         quotas.Count(key, record, -1);
+        Authors.Count(record.Author, -1);
         if (record.SessionId == 0 || !_bySession.TryGet(record.SessionId, out SortedSet<string>? keys))
             return;
         keys.Remove(key);

@@ -13,7 +13,7 @@ internal sealed class ConfigTransactionExecutor(ConfigStore store)
     public StoredCommandResult Execute(Transaction transaction, Session? session, in EntryApplyContext context)
     {
         bool holds = transaction.Compares.All(compare => Holds(compare, store.Find(compare.Key)));
-        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller);
+        var draft = new PendingConfigRevision(store, context.UnixMs, context.Caller, context.Author);
         var operations = new List<ConfigOperationResult>();
         int responseBytes = 0;
         foreach (ConfigOperation operation in holds ? transaction.Then : transaction.Else)

@@ -10,7 +10,7 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 /// <param name="unixMs">The wall-clock time to record for display.</param>
 /// <param name="caller">The principal that is recorded as the writer, or <see langword="null"/> for none.</param>
-internal sealed class PendingConfigRevision(ConfigStore store, long unixMs, Principal? caller = null)
+internal sealed class PendingConfigRevision(ConfigStore store, long unixMs, Principal? caller = null, string? author = null)
 {
     private readonly SortedDictionary<string, ConfigRecord?> _changes = new(StringComparer.Ordinal);
 
@@ -26,6 +26,8 @@ internal sealed class PendingConfigRevision(ConfigStore store, long unixMs, Prin
     public long Revision => store.Revision + 1;
 
     public long UnixMs => unixMs;
+
+    public string Author => author ?? "";
 
     public ConfigRecord? Find(string key) =>
         _changes.TryGetValue(key, out ConfigRecord? changed) ? changed : store.Find(key);
@@ -108,6 +110,7 @@ internal sealed class PendingConfigRevision(ConfigStore store, long unixMs, Prin
         long version = (before?.Version ?? 0) + 1;
         long created = before?.CreateRevision ?? Revision;
         _changes[key] = ConfigRecord.Of(
-            value, store.InternContentType(contentType), version, created, Revision, sessionId, caller is { IsOperator: false } ? caller.Name : null, unixMs);
+            value, store.InternContentType(contentType), version, created, Revision, sessionId, caller is { IsOperator: false } ? caller.Name : null, unixMs,
+            Author);
     }
 }

@@ -54,6 +54,9 @@ internal static class ConfigArchiveSnapshotSection
             Write(version.Start, writer);
         Write(version.End, writer);
         writer.Int64(version.EndLogTimeUs);
+        if (version.Record is null)
+            ConfigSnapshotSection.WriteAuthor(version.Authors.Start, level, writer);
+        ConfigSnapshotSection.WriteAuthor(version.Authors.End, level, writer);
     }
 
     public static void ReadVersions(CoordinationState state, SnapshotReader reader)
@@ -95,7 +98,8 @@ internal static class ConfigArchiveSnapshotSection
         long minEnd = Math.Max(start.Revision + 1, previous?.End.Revision ?? state.Config.Archive.Oldest.Revision + 1);
         TimestampedRevision end = ReadRevision(reader, "the end of an archived version", minEnd, state.Config.History.CompactedRevision);
         long logTimeUs = reader.Int64("the log time of an archived version", previous?.EndLogTimeUs ?? 0, state.LogTimeUs);
-        return new ArchivedConfigVersion(kind, key, record, start, end, logTimeUs);
+        (string, string) authors = (record?.Author ?? ConfigSnapshotSection.ReadAuthor(state, reader), ConfigSnapshotSection.ReadAuthor(state, reader));
+        return new ArchivedConfigVersion(kind, key, record, start, end, logTimeUs, authors);
     }
 
     private static void Write(TimestampedRevision revision, SnapshotWriter writer)

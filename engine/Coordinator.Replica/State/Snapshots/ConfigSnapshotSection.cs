@@ -61,7 +61,17 @@ internal static class ConfigSnapshotSection
         writer.Flag(record.Writer is not null);
         if (record.Writer is { } owner)
             writer.Text(owner);
+        WriteAuthor(record.Author, level, writer);
     }
+
+    public static void WriteAuthor(string author, int level, SnapshotWriter writer)
+    {
+        if (level >= FeatureLevels.StoredAuthors)
+            writer.RepeatedText(author);
+    }
+
+    public static string ReadAuthor(CoordinationState state, SnapshotReader reader) =>
+        state.FeatureLevel >= FeatureLevels.StoredAuthors ? reader.RepeatedText("an author") : "";
 
     public static ConfigRecord ReadRecord(CoordinationState state, SnapshotReader reader)
     {
@@ -81,7 +91,7 @@ internal static class ConfigSnapshotSection
         string? owner = state.FeatureLevel >= FeatureLevels.Quotas && reader.Flag("whether a key has a writer")
             ? state.Access.PrincipalOf(StateSnapshotSerializer.ReadLabel(reader, "a key's writer"), [], isOperator: false).Name
             : null;
-        return ConfigRecord.Of(value, contentType, version, created, modified, sessionId, owner, modifyUnixMs);
+        return ConfigRecord.Of(value, contentType, version, created, modified, sessionId, owner, modifyUnixMs, ReadAuthor(state, reader));
     }
 
     private static void RequireSession(CoordinationState state, string key, long sessionId, SnapshotReader reader)

@@ -20,6 +20,8 @@ internal static class ConfigWatchBufferSnapshotSection
         writer.Flag(change.Before is not null);
         if (change.Before is { } before)
             ConfigSnapshotSection.WriteRecord(before, level, writer);
+        if (change.After is null)
+            ConfigSnapshotSection.WriteAuthor(change.Author, level, writer);
     }
 
     public static void Read(CoordinationState state, SnapshotReader reader)
@@ -30,7 +32,7 @@ internal static class ConfigWatchBufferSnapshotSection
         // is used only for lookups, so its order does not matter.
         var then = new Dictionary<string, ConfigRecord?>(StringComparer.Ordinal);
         var changes = new List<ConfigChange>();
-        var newer = new ConfigChange("", store.Revision + 1, state.LogTimeUs, unixMs: 0, before: null, after: null);
+        var newer = new ConfigChange("", store.Revision + 1, state.LogTimeUs, unixMs: 0, before: null, after: null, author: "");
         for (int i = 0; i < count; i++)
         {
             newer = ReadChange(state, then, newer, reader);
@@ -62,7 +64,7 @@ internal static class ConfigWatchBufferSnapshotSection
         if (!Follows(before, after, revision) || (after is not null && after.ModifyUnixMs != unixMs))
             reader.Fail($"the change of '{key}' at revision {revision} is inconsistent with the key's other records.");
         then[key] = before;
-        return new ConfigChange(key, revision, logTimeUs, unixMs, before, after);
+        return new ConfigChange(key, revision, logTimeUs, unixMs, before, after, after?.Author ?? ConfigSnapshotSection.ReadAuthor(state, reader));
     }
 
     private static bool Follows(ConfigRecord? before, ConfigRecord? after, long revision)

@@ -130,6 +130,8 @@ public sealed class FrozenState
             ConfigSnapshotSection.Write(records.Key, records.Current, _level, writer);
             yield return false;
         }
+        // A reader can skip the keys if another replica has parsed them.
+        writer.ForgetRepeatedTexts();
         writer.Int32(_changes.Length);
         for (int i = _changes.Length - 1; i >= 0; i--)
         {
@@ -159,9 +161,9 @@ public sealed class FrozenState
         while (records.MoveNext())
             hash += records.Current.HashWith(records.Key);
         foreach (ConfigChange change in _changes)
-            hash += new ConfigChange(change.Key, change.Revision, change.LogTimeUs, change.UnixMs, change.Before, change.After).Hash();
-        foreach (ArchivedConfigVersion version in _archived)
-            hash += new ArchivedConfigVersion(version.Kind, version.Key, version.Record, version.Start, version.End, version.EndLogTimeUs).Hash;
+            hash += change.Copy().Hash();
+        foreach (ArchivedConfigVersion old in _archived)
+            hash += new ArchivedConfigVersion(old.Kind, old.Key, old.Record, old.Start, old.End, old.EndLogTimeUs, old.Authors).Hash;
         return hash;
     }
 

@@ -113,7 +113,7 @@ public static class RestoredState
         // Create a new instance for each change. A change stores running totals of the history that contains it, so two
         // histories cannot share an instance.
         foreach (ConfigChange change in saved.Config.History.Copy())
-            config.History.Add(new ConfigChange(change.Key, change.Revision, change.LogTimeUs, change.UnixMs, change.Before, change.After));
+            config.History.Add(change.Copy());
         foreach (Session session in saved.Sessions.ById.All())
         {
             PendingConfigRevision draft = new(config, saved.UnixMs);

@@ -15,6 +15,7 @@ internal sealed class SnapshotReader
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     private readonly ReadOnlyMemory<byte> _data;
+    private readonly OrderedDictionary<string, bool> _repeated = new(StringComparer.Ordinal);
 
     private SnapshotReader(ReadOnlyMemory<byte> data) => _data = data;
 
@@ -116,6 +117,17 @@ internal sealed class SnapshotReader
         }
         return text;
     }
+
+    /// <summary>Reads a text that <see cref="SnapshotWriter.RepeatedText"/> wrote.</summary>
+    public string RepeatedText(string field)
+    {
+        int number = Count(field, _repeated.Count);
+        if (number == _repeated.Count && !_repeated.TryAdd(Text(field), true))
+            Fail($"{field} is stored twice.");
+        return _repeated.GetAt(number).Key;
+    }
+
+    public void ForgetRepeatedTexts() => _repeated.Clear();
 
     public ReadOnlySpan<byte> Bytes(string field, int max) => Take(Count(field, max), field);
 

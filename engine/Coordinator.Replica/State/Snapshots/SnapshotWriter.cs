@@ -16,6 +16,7 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     private const int PieceBytes = 16 * 1024;
 
     private readonly byte[] _piece = new byte[PieceBytes];
+    private readonly Dictionary<string, int> _repeated = new(StringComparer.Ordinal);
     private int _used;
     private uint _crc = Crc32C.Start;
     private StateHash _hash = new(0);
@@ -65,6 +66,19 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
         Span<byte> bytes = stackalloc byte[Limits.LabelBytesMax];
         Bytes(bytes[..Encoding.UTF8.GetBytes(value, bytes)]);
     }
+
+    /// <summary>Writes the number of a text, followed by the text itself at its first occurrence.</summary>
+    public void RepeatedText(string value)
+    {
+        bool isKnown = _repeated.TryGetValue(value, out int number);
+        Int32(isKnown ? number : _repeated.Count);
+        if (isKnown)
+            return;
+        _repeated.Add(value, _repeated.Count);
+        Text(value);
+    }
+
+    public void ForgetRepeatedTexts() => _repeated.Clear();
 
     public void Bytes(ReadOnlySpan<byte> value)
     {

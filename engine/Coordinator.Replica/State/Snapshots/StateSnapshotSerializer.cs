@@ -63,6 +63,7 @@ internal static class StateSnapshotSerializer
             state.Skipped.Read(reader, state.AppliedIndex);
         ConfigArchiveSnapshotSection.ReadLimits(state, reader);
         ConfigSnapshotSection.Read(state, reader, pool);
+        reader.ForgetRepeatedTexts();
         ConfigWatchBufferSnapshotSection.Read(state, reader);
         ConfigArchiveSnapshotSection.ReadVersions(state, reader);
         reader.End();
