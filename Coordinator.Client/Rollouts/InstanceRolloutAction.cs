@@ -30,6 +30,9 @@ internal abstract record InstanceRolloutAction
 /// </param>
 internal sealed record ValidationResult(string? Problem = null, string? Skipped = null, IReadOnlyCollection<string>? Unhealthy = null)
 {
+    /// <summary>The validation errors that accepted changes do not repair, or <see langword="null"/>.</summary>
+    public string? Remaining { get; init; }
+
     /// <summary>The stored settings that the validation read.</summary>
     public IReadOnlyList<SettingsVersion> Sources { get; init; } = [];
 

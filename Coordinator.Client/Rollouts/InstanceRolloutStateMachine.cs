@@ -159,6 +159,7 @@ internal sealed class InstanceRolloutStateMachine(string prefix, IReadOnlyList<s
                 Id = step.Rollout.Id,
                 Problem = Shorten(result.Problem),
                 Skipped = result.Problem is null ? Shorten(result.Skipped) : "",
+                Remaining = result is { Problem: null, Skipped: null } ? Shorten(result.Remaining) : "",
                 Unhealthy = { unhealthy.Where(name => ResourceName.LabelProblem(name) is null).Take(ClusterRules.ReportedChecksMax) },
                 Sources = { result.Sources },
                 KeyUses = result.Uses is { } uses

@@ -18,9 +18,14 @@ public sealed class ReleaseCheck
         NotChecked = Group(instances.Where(same => same.Checked is { } draft && IsSkipped(draft)), same => same.Checked.Skipped);
         Unresponsive = Group(instances.Where(same => same.Checked is null), _ => "");
         Warning = warning;
+        InstanceSummary[] invalid = [.. instances.Where(same => same.Checked is { Remaining.Length: > 0 })];
+        foreach (ReleaseInstances same in Group(invalid, same => same.Checked.Remaining))
+            AddWarning($"The settings are still invalid in {same}: {same.Reason}");
+        // A key that one instance binds to invalid options is not validated, even if another instance accepts it.
+        HashSet<string> suspect = [.. invalid.SelectMany(UsesOf).Where(one => one.Use == SettingUsage.NotValidated).Select(one => one.Key)];
         Basis = new ValidationBasis { Sources = { instances.SelectMany(same => same.Checked?.Sources ?? []).Distinct().Take(ValidationRules.MaxSources) } };
-        ILookup<SettingUsage, string> keys = instances.SelectMany(same => same.Keys.Zip(same.Checked?.KeyUses.ToByteArray() ?? []))
-            .GroupBy(pair => pair.First, pair => (SettingUsage)pair.Second).ToLookup(uses => uses.Max(), uses => uses.Key);
+        ILookup<SettingUsage, string> keys = instances.SelectMany(UsesOf).GroupBy(one => one.Key, one => one.Use)
+            .ToLookup(uses => suspect.Contains(uses.Key) ? SettingUsage.NotValidated : uses.Max(), uses => uses.Key);
         (ValidatedKeys, UnvalidatedKeys, UnreadKeys) =
             ([.. keys[SettingUsage.Validated]], [.. keys[SettingUsage.NotValidated]], [.. keys[SettingUsage.NotRead]]);
     }
@@ -42,7 +47,8 @@ public sealed class ReleaseCheck
     public IReadOnlyList<string> ValidatedKeys { get; }
 
     /// <summary>
-    /// Gets the changed keys that instances read without a validator. They might take effect only after a restart.
+    /// Gets the changed keys that instances read without a validator, or bound to options that remain invalid. They
+    /// might take effect only after a restart.
     /// </summary>
     public IReadOnlyList<string> UnvalidatedKeys { get; }
 
@@ -83,6 +89,9 @@ public sealed class ReleaseCheck
         .. Describe("Read but not validated (check that the format fits the options, and whether a restart is needed)", UnvalidatedKeys),
         .. Describe("Never read by an instance (check the spelling)", UnreadKeys), .. Warning is null ? [] : new[] { Warning },
     ];
+
+    private static IEnumerable<(string Key, SettingUsage Use)> UsesOf(InstanceSummary same) =>
+        same.Keys.Zip(same.Checked?.KeyUses.Select(use => (SettingUsage)use) ?? []);
 
     private static string[] Describe(string title, IReadOnlyList<string> keys) => keys.Count == 0
         ? []

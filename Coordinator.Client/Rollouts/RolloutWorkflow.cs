@@ -229,7 +229,8 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             if ((await store.FindInstancesAsync(new() { Prefix = prefix }, cancellationToken).ConfigureAwait(false)).Summaries.Any(isAffected)
                 && await findChanges().ConfigureAwait(false) is { Count: > 0 } changes)
             {
-                await TryAsync(prefix, changes, ReversalTimeout, cancellationToken).ConfigureAwait(false);
+                ReleaseCheck check = new(await TryAsync(prefix, changes, ReversalTimeout, cancellationToken).ConfigureAwait(false));
+                return check.Warning is null ? null : new ReleaseCheck([], check.Warning);
             }
             return null;
         }

@@ -135,6 +135,24 @@ public sealed class CrossSourceValidationTests(InProcessGroupFixture group) : IC
     }
 
     [Fact]
+    public async Task A_change_that_leaves_the_options_invalid_is_accepted_and_names_the_remaining_error()
+    {
+        const string Remaining = "The settings are still invalid in 1 instance (web): RangeOptions: Min exceeds Max.";
+        await Unchecked.ImportAsync(_app, [Min(200)]);
+        await BuildAsync();
+
+        SettingsRelease rollout = await Checked.RollOutAsync(_app, [Max(150)]);
+
+        Assert.Empty(rollout.Check!.ValidatedKeys);
+        Assert.Equal([$"{_app}api/Range/Max"], rollout.Check.UnvalidatedKeys);
+        Assert.Equal(Remaining, rollout.Check.Warning);
+        Assert.Equal(Remaining, (await Checked.ImportAsync(_app, [Max(160)])).Check!.Warning);
+        ReleaseCheck repaired = (await Checked.RollOutAsync(_app, [Max(300)])).Check!;
+        Assert.Equal([$"{_app}api/Range/Max"], repaired.ValidatedKeys);
+        Assert.Null(repaired.Warning);
+    }
+
+    [Fact]
     public async Task A_drop_that_restores_invalid_settings_warns_and_the_instance_reports_its_options()
     {
         IHost host = await BuildAsync();
@@ -205,6 +223,7 @@ public sealed class CrossSourceValidationTests(InProcessGroupFixture group) : IC
             .AddCoordinator($"{_app}api/", options => options.StartTimeout = InProcessGroupFixture.WaitTimeout));
         builder.Services.AddOptions<RangeOptions>().BindConfiguration("Range").Validate(range => range.Min <= range.Max, "Min exceeds Max.");
         builder.Services.AddOptions<RangeOptions>("without a validator").BindConfiguration("Spare");
+        builder.Services.AddOptions<RangeOptions>("unbound").Validate(range => range.Name is not null);
         builder.Services.AddHealthChecks().AddAsyncCheck("hanging", () => new TaskCompletionSource<HealthCheckResult>().Task)
             .AddCheck("unlucky", () => builder.Configuration["Range:Max"] == "13" ? HealthCheckResult.Unhealthy() : HealthCheckResult.Healthy());
         _host = builder.Build();

@@ -68,7 +68,7 @@ public static class ClusterRules
                 .. report.Checked.SelectMany(one => one.Unhealthy.Prepend(one.Id)), .. report.Releases.SelectMany(one => new[] { one.Id, one.Key })];
         return texts.Select(ResourceName.LabelProblem).FirstOrDefault(found => found is not null) is { } label
             ? Invalid(label)
-            : report.Checked.Select(one => one.Problem + one.Skipped).Concat(report.Releases.Select(one => one.Problem))
+            : report.Checked.Select(one => one.Problem + one.Skipped + one.Remaining).Concat(report.Releases.Select(one => one.Problem))
                 .Any(text => text.Length > ProblemCharactersMax)
                 ? Invalid($"A problem description is longer than {ProblemCharactersMax} characters.")
                 : null;

@@ -123,6 +123,7 @@ internal static class SettingsWriteValidator
         Checked = new CheckedDraft(first.Checked)
         {
             Sources = { second.Checked.Sources },
+            Remaining = first.Checked.Remaining.Length > 0 ? first.Checked.Remaining : second.Checked.Remaining,
             KeyUses = ByteString.CopyFrom(first.Checked.KeyUses.Concat(second.Checked.KeyUses).ToArray()),
         },
     };

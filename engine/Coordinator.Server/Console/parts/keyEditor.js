@@ -61,8 +61,8 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     if (mistake) return showPlace(mistake.at);
     set({ isBusy: true });
     try {
-      const { warning } = await saveKey(key, state.text, state.contentType, state.over?.modifyRevision ?? 0, validate);
-      end(warning);
+      const { warning, check } = await saveKey(key, state.text, state.contentType, state.over?.modifyRevision ?? 0, validate);
+      end([warning, check?.warning].filter(Boolean).join(' ') || undefined);
     } catch (error) {
       const canSkipValidation = validate && isValidationError(error);
       if (error.code !== 'ConditionFailed') return set({ isBusy: false, error: error.message, canSkipValidation });

@@ -76,17 +76,20 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
     {
         if (previews.Select(preview => preview.Unreadable).FirstOrDefault(text => text is not null) is { } unreadable)
             return new ValidationResult(ValidationErrorRedactor.RedactQuotes(unreadable));
-        // Ignore problems that also exist without the changes.
-        IReadOnlyList<(string Option, string Problem)> before = await options.FindProblemsAsync(previews, source => source.Before).ConfigureAwait(false);
-        IReadOnlyList<(string Option, string Problem)> after = await options.FindProblemsAsync(previews, source => source.After).ConfigureAwait(false);
+        // A problem that exists without the changes causes only a warning, so that a repair can take several steps.
+        IReadOnlyList<OptionsProblem> before = await options.FindProblemsAsync(previews, source => source.Before).ConfigureAwait(false);
+        IReadOnlyList<OptionsProblem> after = await options.FindProblemsAsync(previews, source => source.After).ConfigureAwait(false);
         IEnumerable<string> secrets = SecretRedactor.SecretsOf(settings)
             .Concat(sources.SelectMany(source => source.Secrets)).Concat(previews.SelectMany(preview => preview.Before.Secrets.Value));
-        string problem = string.Join(
-            ' ', after.Except(before).Take(MaxProblems).Select(one => $"{one.Option}: {ValidationErrorRedactor.Redact(one.Problem, changes, secrets)}"));
+        string problem = Describe(after.Except(before));
         return problem.Length > 0 ? new ValidationResult(problem) : new ValidationResult
         {
+            Remaining = Describe(after.Where(one => one.ReadsSettings).Distinct()),
             Sources = [.. previews.Select(preview => preview.Version).Where(version => version.Sections.Count > 0)],
             Uses = previews.SelectMany(preview => preview.Uses).GroupBy(one => one.Key, one => one.Use).ToDictionary(uses => uses.Key, uses => uses.Max()),
         };
+
+        string Describe(IEnumerable<OptionsProblem> problems) =>
+            string.Join(' ', problems.Take(MaxProblems).Select(one => $"{one.Option}: {ValidationErrorRedactor.Redact(one.Problem, changes, secrets)}"));
     }
 }

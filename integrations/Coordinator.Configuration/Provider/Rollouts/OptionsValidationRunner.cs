@@ -4,6 +4,10 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Configuration.Provider;
 
+/// <summary>A validation error of one options instance.</summary>
+/// <param name="ReadsSettings">False for unbound options, such as the unused default of named options.</param>
+internal sealed record OptionsProblem(string Option, string Problem, bool ReadsSettings = true);
+
 /// <summary>
 /// Binds and validates new instances of the application's options, under all known names, with a given version of the
 /// settings. The instances in use are not affected.
@@ -16,10 +20,10 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
     private readonly Type[] _types = [.. hook.Services.Select(service => OptionsOf(service.ServiceType)).OfType<Type>().Distinct()];
 
     /// <summary>Returns the validation problems, each with the name of its options.</summary>
-    public async Task<IReadOnlyList<(string Option, string Problem)>> FindProblemsAsync(
+    public async Task<IReadOnlyList<OptionsProblem>> FindProblemsAsync(
         IReadOnlyList<ConfigurationSourcePreview> sources, Func<ConfigurationSourcePreview, MergedSettings> version)
     {
-        List<(string, string)> problems = [];
+        List<OptionsProblem> problems = [];
         AsyncServiceScope scope = services.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
@@ -45,7 +49,7 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
                     continue;
                 string item = ItemOf(path);
                 dropped.Add(item);
-                problems.Add((option, $"The item at {item} would be dropped. {(error is null ? "It must be an object or a list." : MessageOf(error))}"));
+                problems.Add(new(option, $"The item at {item} would be dropped. {(error is null ? "It must be an object or a list." : MessageOf(error))}"));
             }
             // A deleted or empty setting has no value that could reach the options.
             Record(option, binding, (source, path) => hasValidator && (source.After.GetValueOrDefault(path) is not { Length: > 0 } value
@@ -56,9 +60,16 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
         void Record(string option, Binding binding, Func<ConfigurationSourcePreview, string, bool> isValidated)
         {
             if (binding.Error is { } error)
-                problems.AddRange(((error as OptionsValidationException)?.Failures ?? [MessageOf(error)]).Select(problem => (option, problem)));
+            {
+                problems.AddRange(((error as OptionsValidationException)?.Failures ?? [MessageOf(error)])
+                    .Select(problem => new OptionsProblem(option, problem, binding.Reads.Any(reads => reads.Paths.Any()))));
+            }
             foreach ((ConfigurationSourcePreview source, SettingReadTracker reads) in sources.Zip(binding.Reads))
+            {
                 source.Reads.Add(reads, path => isValidated(source, path));
+                if (binding.Error is not null && version(source) == source.After)
+                    source.Reads.AddInvalid(reads);
+            }
         }
 
         Binding Run(Action<OptionsSandbox> create, string? hidden = null) => Bind(scope.ServiceProvider, sources, version, create, hidden);

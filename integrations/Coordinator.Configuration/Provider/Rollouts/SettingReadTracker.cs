@@ -8,11 +8,19 @@ namespace Coordinator.Configuration.Provider;
 internal sealed class SettingReadTracker(BinderFailureObserver? binder = null, string? hidden = null)
 {
     private readonly ConcurrentDictionary<string, SettingUsage> _uses = new(StringComparer.OrdinalIgnoreCase);
+    private readonly ConcurrentDictionary<string, bool> _ofInvalidOptions = new(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>The paths of all values and sections that can have influenced the validation.</summary>
     public IEnumerable<string> Paths => _uses.Keys;
 
-    public SettingUsage UseOf(string path) => _uses.GetValueOrDefault(path);
+    public SettingUsage UseOf(string path) => _ofInvalidOptions.ContainsKey(path) ? SettingUsage.NotValidated : _uses.GetValueOrDefault(path);
+
+    /// <summary>Records that an options instance is invalid. Any value that it has read can be the cause.</summary>
+    public void AddInvalid(SettingReadTracker options)
+    {
+        foreach (string path in options.Paths.Where(path => options.UseOf(path) != SettingUsage.NotRead))
+            _ofInvalidOptions[path] = true;
+    }
 
     /// <summary>Returns whether a path is at or below the hidden path.</summary>
     public bool Hides(string path) => hidden is not null && path.StartsWith(hidden, StringComparison.OrdinalIgnoreCase)
