@@ -5,6 +5,7 @@ namespace Coordinator.Configuration;
 
 /// <summary>
 /// Reads and writes settings files: appsettings.json, other JSON including exports of other tools, and .env files.
+/// It also reads .properties files.
 /// </summary>
 public static class SettingsFile
 {
@@ -44,9 +45,9 @@ public static class SettingsFile
                 $"{title} is not valid UTF-8 or UTF-16 (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings.");
         try
         {
-            if (FormatOf(name, text) == SettingsFormat.Json)
+            if (IsJson(name, text))
                 return JsonSettingsFormat.Parse(text);
-            IReadOnlyList<Setting> variables = EnvFileFormat.Parse(text);
+            IReadOnlyList<Setting> variables = IsProperties(name, text) ? PropertiesFileFormat.Parse(text) : EnvFileFormat.Parse(text);
             AzureExportReader.RejectReferences(variables);
             return variables;
         }
@@ -83,12 +84,13 @@ public static class SettingsFile
     private static bool IsList(string text) =>
         text.AsSpan().TrimStart() is ['[', .. var items] && items.TrimStart() is ['{' or '[' or '"' or ']', ..];
 
-    private static SettingsFormat FormatOf(string name, string text)
-    {
-        if (name.EndsWith(".json", StringComparison.OrdinalIgnoreCase) || name.EndsWith(".jsonc", StringComparison.OrdinalIgnoreCase))
-            return SettingsFormat.Json;
-        if (name.StartsWith(".env", StringComparison.OrdinalIgnoreCase) || name.EndsWith(".env", StringComparison.OrdinalIgnoreCase))
-            return SettingsFormat.Env;
-        return text.AsSpan().TrimStart() is ['{' or '/', ..] || IsList(text) ? SettingsFormat.Json : SettingsFormat.Env;
-    }
+    private static bool IsJson(string name, string text) => HasExtension(name, ".json") || HasExtension(name, ".jsonc")
+        || (!IsEnv(name) && (text.AsSpan().TrimStart() is ['{', ..] or ['/', '/' or '*', ..] || IsList(text)));
+
+    private static bool IsProperties(string name, string text) =>
+        HasExtension(name, ".properties") || (!IsEnv(name) && PropertiesFileFormat.IsRecognized(text));
+
+    private static bool IsEnv(string name) => name.StartsWith(".env", StringComparison.OrdinalIgnoreCase) || HasExtension(name, ".env");
+
+    private static bool HasExtension(string name, string extension) => name.EndsWith(extension, StringComparison.OrdinalIgnoreCase);
 }

@@ -21,7 +21,7 @@ internal static class ImportExportCommands
     {
         Argument<string[]> files = new("file")
         {
-            Description = "An appsettings.json, other JSON or .env file, or - for standard input. Later files override earlier ones.",
+            Description = "An appsettings.json, other JSON, .env or .properties file, or - for standard input. Later files override earlier ones.",
             Arity = ArgumentArity.OneOrMore,
         };
         Option<bool> trial = new("--dry-run") { Description = "Shows the changes without applying them." };
