@@ -58,9 +58,11 @@ internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, Coordi
     /// Returns the local log entries that have not been applied to the replicated state. The result includes entries
     /// that are not stored yet.
     /// </summary>
-    public IEnumerable<Entry> UnappliedEntries()
+    public IEnumerable<Entry> UnappliedEntries() => EntriesFrom(State.AppliedIndex + 1);
+
+    public IEnumerable<Entry> EntriesFrom(long first)
     {
-        for (long index = State.AppliedIndex + 1; index <= Raft.LastIndex;)
+        for (long index = first; index <= Raft.LastIndex;)
         {
             EntrySlice entries = Raft.Entries(index, Raft.LastIndex + 1);
             for (int i = 0; i < entries.Count; i++)

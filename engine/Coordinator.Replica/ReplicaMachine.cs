@@ -487,6 +487,9 @@ public sealed class ReplicaMachine
             _replica.Writes.Prepare(prepared);
     }
 
+    /// <summary>Reports that the snapshots before a <see cref="ReplicaEffects.SnapshotInForce"/> are deleted.</summary>
+    internal void OldSnapshotsDeleted(SnapshotPointer inForce) => _replica.Activation.Purger.OldestSnapshotIndex = inForce.Index;
+
     /// <summary>
     /// Resumes after a reactivation (safety rule 4). The hard state and the log are reloaded from storage, and the
     /// applied state is retained.

@@ -25,11 +25,12 @@ public partial class GroupGateway
     {
         ServingPeer? reader;
         QueryAnswer response;
+        Func<bool, ServingPeer?> locate = query.InspectSecrets is { Purges: true } ? LocateLeader : LocateReader;
         do
         {
             reader = query.Serializable && AnyRunning() is { } any
                 ? new ServingPeer.Local(any)
-                : await FindAsync(() => LocateReader(origin.IsForwarded), origin, abandoned);
+                : await FindAsync(() => locate(origin.IsForwarded), origin, abandoned);
             response = reader switch
             {
                 ServingPeer.Local here => await QueryLocallyAsync(query, here.Peer, abandoned),
@@ -37,7 +38,7 @@ public partial class GroupGateway
                 _ => new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCodeFor(origin), Message = NoLeaderText },
             };
         }
-        while (await ShouldRerouteAsync(reader, response.Error, LocateReader, abandoned));
+        while (await ShouldRerouteAsync(reader, response.Error, locate, abandoned));
         return response;
     }
 

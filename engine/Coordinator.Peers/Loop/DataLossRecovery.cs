@@ -1,5 +1,4 @@
 using System.Buffers;
-using Coordinator.Contracts;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Recovery;
@@ -90,10 +89,6 @@ internal static class DataLossRecovery
     private static GracePeriod GraceOf(CoordinationState state, IReadOnlyList<Entry> entries, bool isUpgrade)
     {
         GracePeriod grace = GracePeriod.Covering(state, isComplete: isUpgrade).AtLeast(GracePeriod.ForAll((long)MinHoldBack.TotalMicroseconds));
-        return isUpgrade ? grace : grace.AtLeast(HoldsIn(entries)).AtLeast(state.Skipped.GetRecentHolds(state.AppliedIndex));
+        return isUpgrade ? grace : grace.AtLeast(GracePeriod.CoveringLog(entries)).AtLeast(state.Skipped.GetRecentHolds(state.AppliedIndex));
     }
-
-    /// <summary>Returns the period that outlasts any grant with the TTLs and lock delays in a log.</summary>
-    public static GracePeriod HoldsIn(IReadOnlyList<Entry> entries) => GracePeriod.Covering(
-        entries.Where(entry => entry.Type == EntryType.Normal && !entry.Data.IsEmpty).Select(entry => Command.Parser.ParseFrom(entry.Data.Span)));
 }

@@ -56,6 +56,7 @@ public static class EnvelopeCodec
             CheckIndex = envelope.Report.CheckIndex,
             CheckHash = envelope.Report.CheckHash,
             PromisedWriteSeq = envelope.PromisedWriteSeq,
+            PurgedIndex = envelope.Report.PurgedIndex,
             AtRest = envelope.AtRest,
             StorageSeen = envelope.StorageAnswer is { } response ? ToWire(response) : null,
             Message = ToWire(envelope.Message, envelope.ClockUs, withSnapshotData),

@@ -20,7 +20,7 @@ internal static class PeerEnvelopeReader
         problem = Problem(wire);
         return problem is not null ? null : new Envelope(
             wire.Group, new PeerId(wire.From), new Guid(wire.StorageId.Span), wire.Epoch, new PeerId(wire.To),
-            wire.ReceiverEpoch, new PeerReport(wire.SupportedLevel, wire.CheckIndex, wire.CheckHash), Read(wire.Message))
+            wire.ReceiverEpoch, new PeerReport(wire.SupportedLevel, wire.CheckIndex, wire.CheckHash) { PurgedIndex = wire.PurgedIndex }, Read(wire.Message))
         {
             CommitIndex = wire.CommitIndex,
             CommitTerm = new Term(wire.CommitTerm),
@@ -40,7 +40,7 @@ internal static class PeerEnvelopeReader
         if (!IsPeer(wire.From) || !IsPeer(wire.To))
             return $"The envelope's sender ({wire.From}) or receiver ({wire.To}) is not a valid peer ID.";
         if (wire.Group < 0 || wire.Epoch < 0 || wire.ReceiverEpoch < 0 || wire.CommitIndex < 0 || wire.CommitTerm < 0
-            || wire.SupportedLevel < 0 || wire.CheckIndex < 0 || wire.PromisedWriteSeq < 0)
+            || wire.SupportedLevel < 0 || wire.CheckIndex < 0 || wire.PromisedWriteSeq < 0 || wire.PurgedIndex < 0)
         {
             return "The envelope contains a negative number.";
         }

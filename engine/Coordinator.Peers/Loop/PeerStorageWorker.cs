@@ -252,7 +252,11 @@ internal sealed class PeerStorageWorker(
         };
     }
 
-    private Task DeleteOldSnapshotsAsync(SnapshotPointer inForce) => Snapshots.DeleteOthersAsync(inForce, _stopping.Token);
+    private async Task DeleteOldSnapshotsAsync(SnapshotPointer inForce)
+    {
+        if (await Snapshots.DeleteOthersAsync(inForce, _stopping.Token))
+            post(new PeerLoopInput.Call(replica => replica.OldSnapshotsDeleted(inForce)));
+    }
 
     /// <summary>
     /// Retries the reactivation until the database reports definitively which activation owns the peer's row (safety

@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -51,16 +52,28 @@ internal sealed class SnapshotPersister(PeerKey key, PeerDatabase database, Time
         return false;
     }
 
-    public async Task DeleteOthersAsync(SnapshotPointer inForce, CancellationToken stopping)
+    /// <summary>Deletes superseded snapshots. A failure is retried, because they can contain erased values.</summary>
+    /// <returns><see langword="false"/> if the peer stopped first.</returns>
+    public async Task<bool> DeleteOthersAsync(SnapshotPointer inForce, CancellationToken stopping)
     {
-        try
+        ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
+        while (!stopping.IsCancellationRequested)
         {
-            await database.DeleteSnapshotsExceptAsync(key, inForce, stopping);
+            try
+            {
+                if (await database.TryDeleteSnapshotsExceptAsync(key, inForce, stopping))
+                    return true;
+            }
+            catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+            {
+                break;
+            }
+            catch (Exception problem)
+            {
+                PeerHostLogMessages.SnapshotGarbageKept(log, key.ToString(), problem);
+            }
+            await Task.Delay(backoff.NextDelay(), time, stopping).WhenEnded();
         }
-        catch (Exception problem)
-        {
-            // Leftover chunks only waste space. They are deleted when the next snapshot takes effect.
-            PeerHostLogMessages.SnapshotGarbageKept(log, key.ToString(), problem);
-        }
+        return false;
     }
 }

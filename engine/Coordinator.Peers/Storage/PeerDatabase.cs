@@ -388,7 +388,10 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <paramref name="keep"/>, the snapshot that the peer's row references, and any snapshot that the current
     /// activation is still writing. A database failure is logged, and the next call deletes the remainder.
     /// </summary>
-    public async Task DeleteSnapshotsExceptAsync(PeerKey key, SnapshotPointer keep, CancellationToken cancellationToken)
+    public Task DeleteSnapshotsExceptAsync(PeerKey key, SnapshotPointer keep, CancellationToken cancellationToken) =>
+        TryDeleteSnapshotsExceptAsync(key, keep, cancellationToken);
+
+    internal async Task<bool> TryDeleteSnapshotsExceptAsync(PeerKey key, SnapshotPointer keep, CancellationToken cancellationToken)
     {
         try
         {
@@ -400,11 +403,14 @@ public sealed class PeerDatabase : IAsyncDisposable
             while (await _connections.UseAsync(SnapshotChunkStore.DeleteOrphanedAsync, cancellationToken))
             {
             }
+
+            return true;
         }
         catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
             if (_connections.Outage.ShouldLogFailure(_log, e, nameof(StorageLogMessages.GarbageNotDeleted)))
                 StorageLogMessages.GarbageNotDeleted(_log, key, e.Message);
+            return false;
         }
     }
 

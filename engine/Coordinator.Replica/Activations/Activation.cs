@@ -51,6 +51,7 @@ internal sealed class Activation
         // copies.
         Stored = loaded with { Entries = [], Snapshot = loaded.Snapshot with { Data = default } };
         Snapshots = new SnapshotPlanner(options, pointer, loaded.Epoch, state.AppliedIndex);
+        Purger = new ErasedValuePurger(Writes, Snapshots);
     }
 
     /// <summary>
@@ -66,6 +67,8 @@ internal sealed class Activation
     public WritePipeline Writes { get; }
 
     public SnapshotPlanner Snapshots { get; }
+
+    public ErasedValuePurger Purger { get; }
 
     /// <summary>Returns the last index at which the stored log is known to match the applied entries.</summary>
     /// <remarks>

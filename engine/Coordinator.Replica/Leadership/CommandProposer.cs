@@ -33,6 +33,7 @@ internal sealed class CommandProposer(
     public void Add(CommandTicket ticket)
     {
         JobCommandTimestamper.Set(ticket, replica.UnixMs);
+        ErasureGraceRecorder.Set(ticket, replica);
         if (replica.IsLeader && checks.RejectionOf(ticket.Command) is { } rejection)
         {
             responses.Complete(ticket, new CommandResult { Error = rejection.Code }, rejection.Message);

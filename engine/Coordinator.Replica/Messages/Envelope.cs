@@ -75,4 +75,8 @@ public sealed record Envelope(
 /// </param>
 /// <param name="CheckHash">The hash of the member's state at that log index.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PeerReport(int SupportedLevel, long CheckIndex, ulong CheckHash);
+public sealed record PeerReport(int SupportedLevel, long CheckIndex, ulong CheckHash)
+{
+    /// <inheritdoc cref="ErasedValuePurger.PurgedIndex"/>
+    internal long PurgedIndex { get; init; }
+}

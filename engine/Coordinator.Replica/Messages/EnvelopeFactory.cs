@@ -9,8 +9,8 @@ namespace Coordinator.Replica;
 internal sealed class EnvelopeFactory(ReplicaContext replica, PeerContactTracker peers, StateHashCheckTracker checks, LogTimeTracker time)
 {
     public Envelope Of(Message message) => new(
-        replica.Key.Group, replica.Key.Peer, replica.Stored.StorageId, replica.Stored.Epoch, message.To, peers.EpochOf(message.To), checks.Report,
-        message)
+        replica.Key.Group, replica.Key.Peer, replica.Stored.StorageId, replica.Stored.Epoch, message.To, peers.EpochOf(message.To),
+        replica.Activation.Purger.PurgedIndex is > 0 and var purged ? checks.Report with { PurgedIndex = purged } : checks.Report, message)
     {
         PromisedWriteSeq = replica.Writes.PromisedWriteSeq,
         CommitIndex = replica.Raft.CommitIndex,

@@ -199,6 +199,8 @@ internal sealed class ReadResponder(
     {
         QueryAnswer response = replica.State.Query(ticket.Query, time.NowUs);
         response.Position = replica.GetPosition();
+        if (ticket.Query.InspectSecrets is { Purges: true } && response.Error == ErrorCode.Ok)
+            response.Purges.Add(snapshots.DescribePurges());
         replica.Effects.Answered.Add((ticket, response));
     }
 

@@ -71,6 +71,7 @@ internal sealed class ReplicaSnapshotManager
                 _replica.Effects.WriteSnapshot = planner.TryBeginInstall(install);
             return;
         }
+        _replica.Activation.Purger.Advance(_replica.State, _replica.Effects);
         // A single peer has no follower with the state in memory. Every failover therefore loads the snapshot and
         // replays the log, while the clients' sessions are running out.
         if (_replica.State.Membership.Peers.Count == 1)
@@ -81,6 +82,9 @@ internal sealed class ReplicaSnapshotManager
             planner.Taken(_taker.Freeze(_replica.State));
         _replica.Effects.WriteSnapshot = planner.TryBeginOwn(_replica.Activation.Mirror);
     }
+
+    /// <inheritdoc cref="ErasedValuePurger.Describe"/>
+    public IEnumerable<Contracts.PeerDescription> DescribePurges() => ErasedValuePurger.Describe(_replica, _peers);
 
     public SavedState Save() => SavedState.Of(_replica.State, _taker.Take(_replica.State));
 

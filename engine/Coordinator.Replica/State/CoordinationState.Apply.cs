@@ -459,6 +459,11 @@ public sealed partial class CoordinationState
         StoredCommandResult result = ConfigCommands.Execute(command, session, WithAuthor(context, command.Identity, ClientOf(command, context)));
         if (result.Error == ErrorCode.Ok && command.SecretPrefixes is { } secrets && context.Level >= FeatureLevels.SettingsArchive)
             Config.Archive.AddSecretPrefixes(secrets.Prefixes, secrets.KeyId);
+        if (result.Error == ErrorCode.Ok && command.CompactConfig is { Key.Length: > 0 } erase && context.Level >= FeatureLevels.StoragePurges)
+        {
+            ErasedIndex = context.Index;
+            Skipped.AddErasure(context.Index, new GracePeriod(erase.LockGraceUs, erase.LeaseGraceUs));
+        }
         if (result.Error == ErrorCode.Ok && IsRecorded(context))
             RecordConfiguration(command, revisionBefore, context);
         return result;

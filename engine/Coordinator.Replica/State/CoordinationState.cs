@@ -174,6 +174,9 @@ public sealed partial class CoordinationState
 
     internal SkippedIndexes Skipped { get; } = new();
 
+    /// <summary>The index of the last erasure from <see cref="FeatureLevels.StoragePurges"/> on, or 0.</summary>
+    internal long ErasedIndex { get; set; }
+
     private ConfigCommands ConfigCommands { get; }
 
     /// <summary>Moves the applied index forward, and changes nothing else that a client can observe.</summary>

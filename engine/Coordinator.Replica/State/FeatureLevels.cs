@@ -188,6 +188,9 @@ public static class FeatureLevels
     /// <summary>The level from which each change of a key stores its author.</summary>
     internal const int StoredAuthors = 14;
 
+    /// <summary>The level from which every peer removes erased values from its storage, and reports that.</summary>
+    internal const int StoragePurges = 14;
+
     /// <summary>The level from which every application reads the options for secrets from its configuration.</summary>
     internal const int ConfiguredSecrets = 13;
 

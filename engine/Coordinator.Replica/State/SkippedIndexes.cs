@@ -31,7 +31,16 @@ internal sealed class SkippedIndexes
         _ranges.Add((after, before, holds));
     }
 
-    /// <summary>Returns the period that covers the TTLs in the logs that recent jumps have discarded.</summary>
+    /// <summary>Adds an empty range for an erasure, which discards the log like a jump but skips no index.</summary>
+    public void AddErasure(long index, GracePeriod holds)
+    {
+        holds = holds.AtLeast(GetRecentHolds(index));
+        // Only the last erasure is kept, so that erasures do not displace the jumps.
+        _ranges.RemoveAll(range => range.After + 1 == range.Before);
+        Add(index - 1, index, holds);
+    }
+
+    /// <summary>Returns the period that covers the TTLs in the logs that were discarded recently.</summary>
     public GracePeriod GetRecentHolds(long appliedIndex)
     {
         GracePeriod holds = default;

@@ -114,6 +114,14 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     /// </summary>
     public bool IsSwitching => _inFlightSnapshot is not null;
 
+    /// <summary>Whether a snapshot's chunks are written, but the snapshot is not yet current.</summary>
+    public bool HasPendingSnapshot => _prepared is not null || IsSwitching;
+
+    public long CompactedThrough => _compactedThrough;
+
+    /// <summary>Compacts entries that the current snapshot covers, even if a slow follower could use them.</summary>
+    public void DropThrough(long index) => _compactTarget = Math.Max(_compactTarget, Math.Min(index, SnapshotInForce.Index));
+
     /// <summary>
     /// Sets the index up to which the log is compacted after a snapshot. The following writes remove those entries
     /// gradually.

@@ -7,6 +7,8 @@ namespace Coordinator.Control;
 /// <summary>The "config erase-history" command, which removes the old values of one key.</summary>
 internal static class EraseHistoryCommand
 {
+    private static readonly TimeSpan PurgeTimeout = TimeSpan.FromMinutes(1);
+
     public static Command Build()
     {
         Argument<string> key = new("key") { CompletionSources = { NameCompletionProvider.Keys } };
@@ -27,10 +29,16 @@ internal static class EraseHistoryCommand
                 await Console.Error.WriteLineAsync($"coordctl: nothing was erased. Upgrade all servers and run coordctl confirm-upgrade. ({e.Message})");
                 return ExitCode.No;
             }
+            string? remains = await ErasureWaiter.WaitAsync(
+                query => client.Configuration.QueryAsync(query, GroupRoutingKey.Of(name), cancelled), GlobalOptions.TimeoutOf(parsed) ?? PurgeTimeout,
+                cancelled);
+            string subject = remains is null ? "The history and new database dumps have" : "The history has";
             if (CommandOutputWriter.IsJson(parsed))
-                CommandOutputWriter.WriteJson(new { erased.Result.Revision });
+                CommandOutputWriter.WriteJson(new { erased.Result.Revision, Purged = remains is null });
             else
-                Console.WriteLine(CommandOutputWriter.Printable($"The history has no old values of {name}. Existing backups are unchanged."));
+                Console.WriteLine(CommandOutputWriter.Printable($"{subject} no old values of {name}. Existing backups are unchanged."));
+            if (remains is not null)
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {remains}"));
             if (await FindWarningAsync(client.Configuration, name, cancelled) is { } warning)
                 await Console.Error.WriteLineAsync($"coordctl: {warning}");
             return ExitCode.Done;

@@ -23,7 +23,7 @@ internal readonly record struct LogEntryBatchRow(long FirstIndex, long LastIndex
     /// The maximum number of log entries per row. This limit is part of the stored format, because log compaction
     /// searches at most this many indexes ahead to find the row to truncate.
     /// </summary>
-    public const int MaxEntries = 256;
+    public const int MaxEntries = Replica.ErasedValuePurger.MaxRowEntries;
 
     /// <summary>
     /// The maximum row size that fits in one page. PostgreSQL splits a larger row into 2 kB chunks, each stored as a

@@ -37,7 +37,7 @@ internal static class LogIndexJump
         bool isNew = loaded.Entries.Count == 0 && loaded.HardState.Vote.IsNone && index - loaded.Snapshot.Pointer.Index < NewStateUs;
         if (isNew || index > MaxIndex || ReplayIfAlone(loaded) is not { FeatureLevel: >= FeatureLevels.IndexJumps } state || index <= state.AppliedIndex)
             return null;
-        state.SkipTo(index, DataLossRecovery.HoldsIn(loaded.Entries));
+        state.SkipTo(index, GracePeriod.CoveringLog(loaded.Entries));
         ArrayBufferWriter<byte> data = new(loaded.Snapshot.Data.Length);
         state.WriteSnapshot(data);
         SnapshotPointer pointer = new(loaded.Epoch, SnapshotId, index, state.AppliedTerm, SnapshotPointer.ChunksOf(data.WrittenCount), data.WrittenCount);

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
 
@@ -53,6 +54,10 @@ internal readonly record struct GracePeriod(long LocksUs, long LeasesUs)
         }
         return ttl.Plus(delay);
     }
+
+    /// <inheritdoc cref="Covering(IEnumerable{Command})"/>
+    public static GracePeriod CoveringLog(IEnumerable<Entry> entries) =>
+        Covering(entries.Where(entry => entry.Type == EntryType.Normal && !entry.Data.IsEmpty).Select(entry => Command.Parser.ParseFrom(entry.Data.Span)));
 
     /// <summary>Returns the rest of a state's current grace period. A part that has ended is 0.</summary>
     public static GracePeriod RemainingIn(CoordinationState state) =>

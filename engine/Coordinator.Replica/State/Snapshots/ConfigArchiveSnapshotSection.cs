@@ -23,6 +23,8 @@ internal static class ConfigArchiveSnapshotSection
             writer.Int64(saved);
             writer.Int64(resumed);
         }
+        if (state.FeatureLevel >= FeatureLevels.StoragePurges)
+            writer.Int64(state.ErasedIndex);
     }
 
     public static void ReadLimits(CoordinationState state, SnapshotReader reader)
@@ -42,6 +44,8 @@ internal static class ConfigArchiveSnapshotSection
             long saved = reader.Int64("the last revision of a backup", 0, compacted - 1);
             archive.Restores.Add((saved, reader.Int64("the first revision after a restore", saved + 1, compacted)));
         }
+        if (state.FeatureLevel >= FeatureLevels.StoragePurges)
+            state.ErasedIndex = reader.Int64("the index of the last erasure", 0, state.AppliedIndex);
     }
 
     public static void Write(ArchivedConfigVersion version, int level, SnapshotWriter writer)

@@ -8,6 +8,8 @@ namespace Coordinator.Server.Http;
 /// <summary>Serves the routes that list, compact and erase the history of keys, and that roll keys back.</summary>
 internal sealed class ConfigHistoryEndpoints(ValidatingGateway gateway, HttpInterfaceOptions options)
 {
+    private static readonly TimeSpan PurgeTimeout = TimeSpan.FromSeconds(20);
+
     public IReadOnlyList<HttpRoute> Routes =>
     [
         new("GET", "/v1/config-history", ConfigOpenApiOperations.History, (context, target, _) => ListAsync(context, target)),
@@ -54,7 +56,13 @@ internal sealed class ConfigHistoryEndpoints(ValidatingGateway gateway, HttpInte
         if (!fields.Has("key"))
             fields.Reject(ErrorCode.InvalidRequest, "\"key\" is required.");
         command.CompactConfig = new CompactConfig { Key = fields.Text("key", ResourceName.Problem, ErrorCode.InvalidName) };
-        await ChangeAsync(context, target, fields, command);
+        fields.ReadGroup(gateway.Groups);
+        if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is not { } erased)
+            return;
+        string? remains = await Client.ErasureWaiter.WaitAsync(
+            query => gateway.QueryAsync(erased.Position.Group, query, ClientApiServiceResolver.CallerOf(context), context.RequestAborted, isCounted: false),
+            PurgeTimeout, context.RequestAborted);
+        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.WriteResultJson, new(erased.Result.Revision, Warning: remains));
     }
 
     private async Task CompactAsync(HttpContext context, RequestTarget target)

@@ -23,6 +23,9 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     private const int MaxBatch = 256;
     private const string ChannelOf = "coordinator_";
 
+    /// <summary>The time after the end of a conversation at which its undelivered messages have expired.</summary>
+    private static readonly TimeSpan ExpiryDelay = TimeSpan.FromSeconds(70);
+
     /// <summary>
     /// The interval at which to poll the database for new messages and for a change of the primary instance, in case a
     /// PostgreSQL notification was missed.
@@ -42,6 +45,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     private readonly MessageTableConnection _shared;
     private readonly Action<MessageTableSocket> _accept;
     private readonly Channel<Outgoing> _outgoing = Channel.CreateUnbounded<Outgoing>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly ConcurrentQueue<long> _endedAt = new();
     private readonly ConcurrentDictionary<Guid, MessageTableSocket> _open = new();
     private readonly CancellationTokenSource _ending = new();
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -132,7 +136,11 @@ internal sealed class MessageTableTransport : IAsyncDisposable
         return outgoing.Sent.Task;
     }
 
-    public void Forget(MessageTableSocket ended) => _open.TryRemove(ended.Conversation, out _);
+    public void Forget(MessageTableSocket ended)
+    {
+        if (_open.TryRemove(ended.Conversation, out _))
+            _endedAt.Enqueue(Stopwatch.GetTimestamp());
+    }
 
     /// <summary>
     /// Makes this instance the primary, unless another instance has become the primary since <paramref name="seen"/>
@@ -188,12 +196,21 @@ internal sealed class MessageTableTransport : IAsyncDisposable
             await using NpgsqlCommand listen = new($"LISTEN \"{ChannelOf}{Address:N}\"; LISTEN {PrimaryInstanceRow.Channel}", _shared.Connection);
             await listen.ExecuteNonQueryAsync();
         }
-        // Messages that are older than a minute were addressed to an instance that has exited.
-        await using NpgsqlBatch expire = _shared.Connection.CreateWrite(
-            "DELETE FROM coordinator_orleans.instance_message WHERE sent_at < clock_timestamp() - interval '1 minute'");
-        await expire.ExecuteNonQueryAsync();
+        await DeleteExpiredAsync();
         return (await WalPositionReader.ReadMomentAsync(_shared.Connection)).Timeline;
     }
+
+    /// <summary>Deletes the messages to instances that have exited. Such messages can contain erased values.</summary>
+    private async Task<int> DeleteExpiredAsync()
+    {
+        while (IsExpiryDue)
+            _endedAt.TryDequeue(out _);
+        await using NpgsqlBatch expire = _shared.Connection.CreateWrite(
+            "DELETE FROM coordinator_orleans.instance_message WHERE sent_at < clock_timestamp() - interval '1 minute'");
+        return await expire.ExecuteNonQueryAsync();
+    }
+
+    private bool IsExpiryDue => _endedAt.TryPeek(out long ended) && Stopwatch.GetElapsedTime(ended) > ExpiryDelay;
 
     private async Task BeginAsync(CancellationToken cancellationToken)
     {
@@ -239,6 +256,8 @@ internal sealed class MessageTableTransport : IAsyncDisposable
         bool missesNotifications = !_listens;
         while (true)
         {
+            if (IsExpiryDue)
+                await _shared.UseAsync(_ => DeleteExpiredAsync(), _ending.Token);
             if (_woken.Task.IsCompleted)
                 Interlocked.Exchange(ref _woken, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
             // If notifications are not arriving, poll quickly at first, and back off as the time since the last message

@@ -102,7 +102,8 @@ internal static class ConfigOpenApiOperations
         ]);
 
     public static readonly OpenApiRouteDescription EraseHistory = new(
-        "eraseConfigHistory", "Erases the old values of one key.", Revised, [Text("key", "The key.").Required(), Group, .. OptionalSession],
+        "eraseConfigHistory", "Erases the old values of one key.", Json<WriteResultJson>(["revision"], ["check", "warning"]),
+        [Text("key", "The key.").Required(), Group, .. OptionalSession],
         InvalidName, ConditionFailed);
 
     public static readonly OpenApiRouteDescription Search = new(
