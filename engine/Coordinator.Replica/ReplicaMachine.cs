@@ -38,6 +38,7 @@ public sealed class ReplicaMachine
     private readonly CommandResponder _commands;
     private readonly LockCommandBatcher _lockBatcher;
     private readonly CommandProposer _proposer;
+    private readonly MemoryLimitChecker _memory;
     private readonly FeatureLevelUpgrader _levelUpgrader;
     private readonly ReadResponder _reads;
     private readonly WatchResponder _watches;
@@ -90,8 +91,9 @@ public sealed class ReplicaMachine
         _levelUpgrader = new FeatureLevelUpgrader(_replica, _peers, _commands);
         var peerChanges = new MembershipChangeHandler(_replica, _peers, _quiescence, _commands);
         _lockBatcher = new LockCommandBatcher(_replica, _commands, rounds);
+        _memory = new MemoryLimitChecker(_replica);
         _proposer = new CommandProposer(
-            _replica, _time, _commands, new CommandPreconditionChecker(_replica, _commands), _transfer, peerChanges, _levelUpgrader, _lockBatcher);
+            _replica, _time, _commands, new CommandPreconditionChecker(_replica, _commands, _memory), _transfer, peerChanges, _levelUpgrader, _lockBatcher);
         _watches = new WatchResponder(_replica, rounds, _quiescence, _time);
         _reads = new ReadResponder(_replica, rounds, _ownership, _time, _snapshots, _watches);
         _service = new ReplicaAvailabilityController(_replica, _quiescence, _time, _rollbackDetector, _commands, _proposer, _reads, _watches);
@@ -218,6 +220,7 @@ public sealed class ReplicaMachine
         _commands.FailOverdue();
         _reads.RejectOverdue();
         _watches.EndTurn();
+        _memory.EndTurn();
         _quiescence.EndTurn(IsIdle() && _ownership.IsIdle);
         _quiescence.CallOthers();
         return _replica.Effects;

@@ -112,6 +112,12 @@ public sealed record ReplicaOptions
     /// <summary>The pool of the group's replicas in this process, or null to share no records.</summary>
     internal ConfigRecordPool? RecordPool { get; init; }
 
+    /// <summary>The limits that follow from the memory of the process, or null for none.</summary>
+    internal MemoryLimits? Memory { get; init; }
+
+    /// <summary>The configured limit for the settings of all groups in the process, or 0 to derive it.</summary>
+    internal int MaxConfigurationMiB { get; init; }
+
     /// <summary>
     /// The number of applied entries after which a new snapshot is due. A large state takes snapshots less often, and a
     /// peer can take one earlier to shorten its next start.

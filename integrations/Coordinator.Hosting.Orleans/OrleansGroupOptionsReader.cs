@@ -39,6 +39,7 @@ internal sealed class OrleansGroupOptionsReader(
         section.LogProblems(log);
         options = configure?.Invoke(options) ?? options;
         options.Validate();
+        options = options with { Replica = options.Replica with { MaxConfigurationMiB = storage.MaxConfigurationMiB } };
         // The credentials apply only to their own database.
         return options.ConnectionString == database.ConnectionString ? options with { Login = database.Login } : options;
     }

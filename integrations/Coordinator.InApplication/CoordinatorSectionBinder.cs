@@ -73,6 +73,7 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
     {
         options.AllowFsyncOff = Reader.Flag(nameof(options.AllowFsyncOff), environment.IsDevelopmentOrTest());
         options.TrustStorage = Reader.Flag(nameof(options.TrustStorage), false);
+        options.MaxConfigurationMiB = Reader.Number(nameof(options.MaxConfigurationMiB), 0, 0, int.MaxValue);
         if (Reader.Path(nameof(options.DataFolder)) is { } folder && options.DataFolder is null)
             (options.DataFolder, options.IsDataFolderFromConfiguration) = (folder, true);
     }

@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Http;
@@ -235,16 +234,16 @@ internal sealed class SiloWarningMonitor(
     // Check only the groups that this silo leads, so that each group is reported once.
     private void CheckConfigurations(List<SiloWarning> found)
     {
-        foreach ((int group, long bytes) in Host?.ConfigurationSizes() ?? [])
+        foreach ((int group, long bytes, long limit) in Host?.ConfigurationSizes() ?? [])
         {
-            bool isNearlyFull = bytes > ReplicaOptions.ConfigurationLimit / 10 * 8;
+            bool isNearlyFull = bytes > limit / 10 * 8;
             if (isNearlyFull)
             {
                 found.Add(Warning(
                     "ConfigurationNearlyFull",
-                    $"The configuration of group {group} uses {bytes >> 20} MiB of its {ReplicaOptions.ConfigurationLimit >> 20} MiB limit."));
+                    $"The configuration of group {group} uses {bytes >> 20} MiB of its {limit >> 20} MiB limit."));
                 if (_largeConfigurations.Add(group))
-                    logger.ConfigurationNearlyFull(group, bytes >> 20, ReplicaOptions.ConfigurationLimit >> 20);
+                    logger.ConfigurationNearlyFull(group, bytes >> 20, limit >> 20);
             }
             else
             {

@@ -99,6 +99,9 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// <summary>The number of log entries after which the peers compare hashes of their states.</summary>
     public required int StateCheckEntries { get; init; }
 
+    /// <inheritdoc cref="ServerOptions.MaxConfigurationMiB"/>
+    public int MaxConfigurationMiB { get; init; }
+
     /// <summary>
     /// Whether to accept the database as it is, even if it appears to have been rolled back. Set this option for one
     /// start only.
@@ -138,5 +141,6 @@ internal sealed record CoordinatorOptions : StorageOptions
         ElectionTimeout = ElectionTimeout,
         HeartbeatInterval = HeartbeatInterval,
         StateCheckEntries = StateCheckEntries,
+        MaxConfigurationMiB = MaxConfigurationMiB,
     };
 }

@@ -103,6 +103,7 @@ internal static class OptionsReader
             HeartbeatInterval = settings.Duration(
                 "HeartbeatInterval", TimeSpan.FromMilliseconds(100), TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(10)),
             StateCheckEntries = settings.Number("StateCheckEntries", 10_000, 100, 10_000_000),
+            MaxConfigurationMiB = settings.Number("MaxConfigurationMiB", 0, 0, int.MaxValue),
             TrustStorage = settings.Flag("TrustStorage", false),
             AllowFsyncOff = settings.Flag("AllowFsyncOff", false),
             Postgres = storage.Postgres,

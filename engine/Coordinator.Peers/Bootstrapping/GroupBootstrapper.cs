@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Coordinator.Contracts;
@@ -82,11 +81,10 @@ internal static class GroupBootstrapper
             Peers = records,
             NextPeerId = new PeerId(records.Length + 1),
         };
-        var snapshot = new ArrayBufferWriter<byte>();
-        make(membership).WriteSnapshot(snapshot);
+        ReadOnlyMemory<byte> snapshot = make(membership).Freeze().Serialize();
         return [.. records.Select(record => new NewPeer(
             new PeerKey(group, record.Id), record.StorageId, new HardState(FirstTerm, PeerId.None, index), index,
-            FirstTerm, snapshot.WrittenMemory))];
+            FirstTerm, snapshot))];
     }
 
     /// <summary>Returns whether the group is still in its initial state and has never had a leader.</summary>

@@ -88,8 +88,9 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// </summary>
     public PeerLoop CreatePeer(ReplicaOptions options, Func<ReplicaOptions, PeerLoop> create)
     {
+        MemoryLimits limits = new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, (long)options.MaxConfigurationMiB << 20, _all.SettingsUsage);
         lock (_creating)
-            return create(options with { RecordPool = _records });
+            return create(limits.ApplyTo(options) with { RecordPool = _records });
     }
 
     /// <summary>
@@ -212,8 +213,11 @@ internal sealed class HostedGroup : IAsyncDisposable
     {
         lock (_attaching)
         {
+            bool hadPeers = _peers.Count > 0;
             _peers = [.. running().OrderBy(peer => peer.Peer)];
             Gateway.Attach(_peers);
+            if (hadPeers && _peers.Count == 0)
+                _all.SettingsUsage.Update(Number, default);
         }
         Changed();
     }

@@ -31,6 +31,8 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
 
     public SnapshotRequestLimiter SnapshotRequestLimiter { get; } = new();
 
+    public ProcessSettingsUsage SettingsUsage { get; } = new(count);
+
     /// <summary>An optional callback that receives the number of each changed group. It must not block.</summary>
     public Action<int>? OnGroupChanged { get; set; }
 

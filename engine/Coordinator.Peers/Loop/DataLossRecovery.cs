@@ -1,4 +1,3 @@
-using System.Buffers;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Recovery;
@@ -74,10 +73,9 @@ internal static class DataLossRecovery
             Peers = [.. state.Membership.Peers.Select(peer => peer with { StorageId = storageIds.GetValueOrDefault(peer.Id, peer.StorageId) })],
         };
         CoordinationState renewed = RestoredState.Create(state, membership, start, term, GraceOf(state, loaded.Entries, isUpgrade), keepsHistory: isUpgrade);
-        ArrayBufferWriter<byte> snapshot = new();
-        renewed.WriteSnapshot(snapshot);
+        ReadOnlyMemory<byte> snapshot = renewed.Freeze().Serialize();
         HardState hardState = new(term, PeerId.None, start);
-        NewPeer[] stored = [.. peers.Select(peer => new NewPeer(peer.Key, storageIds[peer.Key.Peer], hardState, start, term, snapshot.WrittenMemory))];
+        NewPeer[] stored = [.. peers.Select(peer => new NewPeer(peer.Key, storageIds[peer.Key.Peer], hardState, start, term, snapshot))];
         return (stored, GracePeriod.RemainingIn(renewed));
     }
 

@@ -96,6 +96,7 @@ public sealed class PeerLoop : IAsyncDisposable
         StorageId = activated.Loaded.StorageId;
         _isShared = activated.IsShared;
         Database = database;
+        Memory = options.Memory;
         DatabaseStart = activated.Loaded.DatabaseStart;
         _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
@@ -126,6 +127,9 @@ public sealed class PeerLoop : IAsyncDisposable
 
     /// <summary>The database that stores the peer's rows.</summary>
     internal PeerDatabase Database { get; }
+
+    /// <inheritdoc cref="ReplicaOptions.Memory"/>
+    internal MemoryLimits? Memory { get; }
 
     /// <inheritdoc cref="LoadedPeer.DatabaseStart"/>
     internal long DatabaseStart { get; private set; }

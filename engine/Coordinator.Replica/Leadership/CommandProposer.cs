@@ -34,7 +34,7 @@ internal sealed class CommandProposer(
     {
         JobCommandTimestamper.Set(ticket, replica.UnixMs);
         ErasureGraceRecorder.Set(ticket, replica);
-        if (replica.IsLeader && checks.RejectionOf(ticket.Command) is { } rejection)
+        if (replica.IsLeader && checks.RejectionOf(ticket) is { } rejection)
         {
             responses.Complete(ticket, new CommandResult { Error = rejection.Code }, rejection.Message);
             return;

@@ -5,14 +5,15 @@ namespace Coordinator.Replica;
 
 /// <summary>
 /// Checks commands before the leader proposes them. It rejects commands above the group's feature level, commands that
-/// exceed the group's size limit, and job runs that are not due.
+/// exceed the group's size limit or the leader's memory, and job runs that are not due.
 /// </summary>
-internal sealed class CommandPreconditionChecker(ReplicaContext replica, CommandResponder responses)
+internal sealed class CommandPreconditionChecker(ReplicaContext replica, CommandResponder responses, MemoryLimitChecker memory)
 {
     /// <summary>Checks a command.</summary>
     /// <returns>The error, or <see langword="null"/> if the command can be proposed.</returns>
-    public (ErrorCode Code, string Message)? RejectionOf(Command command)
+    public (ErrorCode Code, string Message)? RejectionOf(CommandTicket ticket)
     {
+        Command command = ticket.Command;
         // Reject a command that requires a higher feature level than the group has. Every replica would treat it as an
         // unknown operation (safety rule 25).
         if (FeatureLevels.Required(command) > replica.State.FeatureLevel)
@@ -20,7 +21,8 @@ internal sealed class CommandPreconditionChecker(ReplicaContext replica, Command
         ErrorCode code = ExceedsSizeLimit(command) ? ErrorCode.ConfigurationFull
             : replica.State.IsEarly(command, replica.UnixMs) ? ErrorCode.RunNotDue
             : ErrorCode.Ok;
-        return code != ErrorCode.Ok && !responses.MayHaveExecuted(command) ? (code, ErrorText.Of(code)) : null;
+        (ErrorCode, string)? rejection = code != ErrorCode.Ok ? (code, ErrorText.Of(code)) : memory.Admit(ticket);
+        return rejection is not null && !responses.MayHaveExecuted(command) ? rejection : null;
     }
 
     private string UnknownText(Command command)

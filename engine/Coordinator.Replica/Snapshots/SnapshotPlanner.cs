@@ -39,6 +39,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     // repeated database failures could postpone the snapshot forever, and the log would grow without bound.
     private long _entries = appliedIndex - stored.Index;
     private long _bytes;
+    private long _takenBytes;
     private long _lastBytes = stored.Bytes;
     private bool _isRequested;
     private long? _earlyFromUs;
@@ -87,8 +88,12 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     /// <summary>Whether no snapshot is due or in progress.</summary>
     public bool IsIdle => !IsInProgress && !IsDue;
 
+    /// <summary>The size of the entries since the stored snapshot, or 0 if no snapshot is going to reduce it.</summary>
+    public long BacklogBytes => IsInProgress ? _takenBytes + _bytes : 0;
+
     public void Taken(FrozenState state)
     {
+        _takenBytes = _bytes;
         _waiting = SnapshotSource.Of(state);
         _isRequested = false;
         _earlyFromUs = null;

@@ -1,4 +1,3 @@
-using System.Buffers;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
@@ -6,17 +5,13 @@ namespace Coordinator.Replica;
 
 /// <summary>
 /// Takes snapshots of the replicated state. A snapshot is serialized on first use, while the state continues to change.
-/// A snapshot for a follower is serialized into one array. The array starts slightly larger than the previous snapshot.
+/// A snapshot for a follower is serialized into one array.
 /// </summary>
 internal sealed class SnapshotTaker
 {
     private const int StartBytes = 64 * 1024;
 
     private int _lastBeginning;
-
-    // The size of the last serialized snapshot. It is only a hint for the next buffer size, so any thread can write it
-    // without synchronization.
-    private int _lastBytes;
 
     /// <summary>
     /// Captures an immutable view of the replicated state, which can be serialized in chunks while the state continues
@@ -36,16 +31,8 @@ internal sealed class SnapshotTaker
     public Snapshot Take(CoordinationState state)
     {
         FrozenState frozen = Freeze(state);
-        return Snapshot.WrittenLater(frozen.Index, frozen.Term, frozen.ConfState, () => Write(frozen));
+        return Snapshot.WrittenLater(frozen.Index, frozen.Term, frozen.ConfState, frozen.Serialize);
     }
 
     private static long RoomFor(long last) => Math.Min(Array.MaxLength, last + (last / 8) + StartBytes);
-
-    private ReadOnlyMemory<byte> Write(FrozenState frozen)
-    {
-        var bytes = new ArrayBufferWriter<byte>((int)RoomFor(_lastBytes));
-        frozen.WriteSnapshot(bytes);
-        _lastBytes = bytes.WrittenCount;
-        return bytes.WrittenMemory;
-    }
 }

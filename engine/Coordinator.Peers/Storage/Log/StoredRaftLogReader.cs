@@ -1,5 +1,7 @@
+using System.Runtime.InteropServices;
 using Coordinator.Grains.Storage;
 using Coordinator.Raft;
+using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Npgsql;
 
@@ -11,6 +13,10 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal static class StoredRaftLogReader
 {
+    private const int LargeEntryBytes = 4096;
+
+    private static readonly WeakCache<byte[]> LargeRows = new();
+
     /// <summary>Reads and verifies a peer's entries from the <c>log</c> table.</summary>
     /// <param name="after">Only entries with a higher index are read.</param>
     /// <exception cref="CorruptRowException">A row is corrupt.</exception>
@@ -86,8 +92,24 @@ internal static class StoredRaftLogReader
     }
 
     private static Entry Verified(string table, PeerKey key, Entry entry, int checksum) => checksum == RowChecksums.Entry(key, entry)
-        ? entry
+        ? Shared(key.Group, entry)
         : throw new CorruptRowException($"table {table}, peer {key}, index {entry.Index}: checksum mismatch");
+
+    /// <summary>Lets the peers of a process keep one copy of a large entry, which usually ends its row.</summary>
+    private static Entry Shared(int group, Entry entry)
+    {
+        if (entry.Data.Length < LargeEntryBytes)
+            return entry;
+        ulong hash = (ulong)entry.Index + (uint)HashCode.Combine(group);
+        lock (LargeRows)
+        {
+            if (LargeRows.Find(hash) is { } other && other.AsSpan().EndsWith(entry.Data.Span))
+                return entry with { Data = other.AsMemory(other.Length - entry.Data.Length) };
+            if (MemoryMarshal.TryGetArray(entry.Data, out ArraySegment<byte> row))
+                LargeRows.Set(hash, row.Array!);
+            return entry;
+        }
+    }
 
     // Verifies that no entries are missing at either end of the log. The log must start no later than the first index
     // after the snapshot, and must end at the last index that the peer's row records.

@@ -1,4 +1,3 @@
-using System.Buffers;
 using Coordinator.Grains;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
@@ -38,14 +37,13 @@ internal static class LogIndexJump
         if (isNew || index > MaxIndex || ReplayIfAlone(loaded) is not { FeatureLevel: >= FeatureLevels.IndexJumps } state || index <= state.AppliedIndex)
             return null;
         state.SkipTo(index, GracePeriod.CoveringLog(loaded.Entries));
-        ArrayBufferWriter<byte> data = new(loaded.Snapshot.Data.Length);
-        state.WriteSnapshot(data);
-        SnapshotPointer pointer = new(loaded.Epoch, SnapshotId, index, state.AppliedTerm, SnapshotPointer.ChunksOf(data.WrittenCount), data.WrittenCount);
+        ReadOnlyMemory<byte> data = state.Freeze().Serialize();
+        SnapshotPointer pointer = new(loaded.Epoch, SnapshotId, index, state.AppliedTerm, SnapshotPointer.ChunksOf(data.Length), data.Length);
         return loaded with
         {
             WriteSeq = loaded.WriteSeq + 1,
             HardState = loaded.HardState with { Commit = index },
-            Snapshot = new StoredSnapshot(pointer, data.WrittenMemory),
+            Snapshot = new StoredSnapshot(pointer, data),
             Entries = [],
         };
     }

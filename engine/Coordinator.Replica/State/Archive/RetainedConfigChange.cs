@@ -7,7 +7,8 @@ internal readonly record struct RetainedConfigChange(string Key, TimestampedRevi
     public static RetainedConfigChange Of(ConfigChange change) =>
         new(change.Key, new(change.Revision, change.UnixMs), change.After, change.After is null, change.Author);
 
-    public static RetainedConfigChange Of(string key, ConfigRecord record) => new(key, new(record.ModifyRevision, record.ModifyUnixMs), record, false, record.Author);
+    public static RetainedConfigChange Of(string key, ConfigRecord record) =>
+        new(key, new(record.ModifyRevision, record.ModifyUnixMs), record, false, record.Author);
 
     /// <summary>Returns all retained changes of a key, oldest first.</summary>
     public static IEnumerable<RetainedConfigChange> AllOf(ConfigStore store, string key)

@@ -13,6 +13,11 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed class ConfigRecordPool
 {
+    private const int LargeValueBytes = 2048;
+
+    // Old values are in no map. One cache serves all groups, so that its size does not depend on their number.
+    private static readonly WeakCache<ConfigRecord> LargeRecords = new();
+
     private WeakReference<RecordMap>[] _maps = [];
 
     /// <summary>The keys that were parsed from each snapshot array, for replicas that load the same array.</summary>
@@ -33,6 +38,21 @@ internal sealed class ConfigRecordPool
                 return true;
             }
         }
+        return TryShareLarge(key, ref record);
+    }
+
+    /// <summary>Replaces a large record with an equal instance, which can also be in a replica's history.</summary>
+    public static bool TryShareLarge(string key, ref ConfigRecord record)
+    {
+        if (record.ValueSpan.Length < LargeValueBytes)
+            return false;
+        ulong hash = StateHash.Of(key) + (ulong)record.ModifyRevision;
+        if (LargeRecords.Find(hash) is { } other && other.HasSameContents(record))
+        {
+            record = other;
+            return true;
+        }
+        LargeRecords.Set(hash, record);
         return false;
     }
 }

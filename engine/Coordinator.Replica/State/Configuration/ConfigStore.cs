@@ -13,7 +13,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     private const int MaxCachedContentTypes = 256;
 
     // The approximate size of a record's numbers and length prefixes in a snapshot.
-    private const int FixedBytes = 48;
+    public const int FixedBytes = 48;
 
     private static readonly SortedSet<string> NoKeys = [];
 
@@ -221,6 +221,13 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     /// </summary>
     private static long SizeOf(string key, ConfigRecord record) =>
         record.SizeWith(key) + (record.Writer is { } writer ? Encoding.UTF8.GetByteCount(writer) : 0);
+
+    /// <summary>Returns the instance to keep for an old record from a snapshot.</summary>
+    public ConfigRecord ShareOld(string key, ConfigRecord record)
+    {
+        SharesRecords |= _pool is not null && ConfigRecordPool.TryShareLarge(key, ref record);
+        return record;
+    }
 
     private ConfigRecord Share(ref string key, ConfigRecord record)
     {

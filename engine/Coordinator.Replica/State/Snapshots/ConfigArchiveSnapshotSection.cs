@@ -94,7 +94,8 @@ internal static class ConfigArchiveSnapshotSection
             kind == ArchivedConfigVersionKind.LostPrefix
                 ? reader.Text("an archived prefix")
                 : StateSnapshotSerializer.ReadName(reader, "an archived key", previous: null);
-        ConfigRecord? record = kind is ArchivedConfigVersionKind.Replaced or ArchivedConfigVersionKind.Deleted ? ConfigSnapshotSection.ReadRecord(state, reader)
+        ConfigRecord? record = kind is ArchivedConfigVersionKind.Replaced or ArchivedConfigVersionKind.Deleted
+            ? state.Config.ShareOld(key, ConfigSnapshotSection.ReadRecord(state, reader))
             : null;
         TimestampedRevision start = record is null
             ? ReadRevision(reader, "the start of an archived version", 1, state.Revision)

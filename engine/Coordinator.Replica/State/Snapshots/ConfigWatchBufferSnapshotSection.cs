@@ -52,7 +52,9 @@ internal static class ConfigWatchBufferSnapshotSection
         long logTimeUs = reader.Int64("a change's log time", 0, newer.LogTimeUs);
         long unixMs = StateSnapshotSerializer.ReadTimeOfDay(state, reader, "a change's wall-clock time");
         string key = StateSnapshotSerializer.ReadName(reader, "a changed key", previous: null);
-        ConfigRecord? before = reader.Flag("whether a key existed before a change") ? ConfigSnapshotSection.ReadRecord(state, reader) : null;
+        ConfigRecord? before = reader.Flag("whether a key existed before a change")
+            ? store.ShareOld(key, ConfigSnapshotSection.ReadRecord(state, reader))
+            : null;
         bool isInOrder = revision == newer.Revision
             ? logTimeUs == newer.LogTimeUs && unixMs == newer.UnixMs && string.CompareOrdinal(key, newer.Key) < 0
             : revision == newer.Revision - 1;

@@ -92,6 +92,17 @@ public sealed class FrozenState
         }
     }
 
+    /// <summary>Returns the snapshot in an array of its size. A growing buffer would need up to triple that.</summary>
+    internal ReadOnlyMemory<byte> Serialize()
+    {
+        var counter = new SnapshotWriter(output: null) { OnlyCounts = true };
+        foreach (bool isLast in WriteParts(counter))
+            continue;
+        var bytes = new ArrayBufferWriter<byte>(checked((int)counter.Length + sizeof(uint)));
+        WriteAll(bytes);
+        return bytes.WrittenMemory;
+    }
+
     internal ulong ComputeHash() => WriteAll(output: null).Hash;
 
     private SnapshotWriter WriteAll(IBufferWriter<byte>? output)
@@ -147,7 +158,7 @@ public sealed class FrozenState
         }
         // Damaged memory in a shared record would reach the snapshots of all peers, where no comparison could find it
         // (safety rule 9). The peer stops instead, and its storage stays intact.
-        if (_sharedHash is { } expected && expected != HashConfiguration())
+        if (!writer.OnlyCounts && _sharedHash is { } expected && expected != HashConfiguration())
             throw new InvalidOperationException($"The settings at index {Index} were damaged in memory. Check this machine's memory, and restart the server.");
         writer.Finish();
         yield return true;

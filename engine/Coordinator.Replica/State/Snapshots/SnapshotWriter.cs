@@ -27,6 +27,9 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     /// <summary>The number of bytes written so far.</summary>
     public long Length { get; private set; }
 
+    /// <summary>Whether the writer computes only <see cref="Length"/>.</summary>
+    public bool OnlyCounts { get; init; }
+
     public void Byte(byte value) => Write([value]);
 
     public void Flag(bool value) => Byte(value ? (byte)1 : (byte)0);
@@ -116,6 +119,8 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     private void Write(ReadOnlySpan<byte> bytes)
     {
         Length += bytes.Length;
+        if (OnlyCounts)
+            return;
         while (bytes.Length > PieceBytes - _used)
         {
             int fits = PieceBytes - _used;

@@ -46,6 +46,9 @@ internal sealed record ServerOptions
 
     public int StateCheckEntries { get; init; } = 10_000;
 
+    /// <inheritdoc cref="ReplicaOptions.MaxConfigurationMiB"/>
+    public int MaxConfigurationMiB { get; init; }
+
     /// <summary>The highest feature level that the peers apply. Tests lower it to imitate an earlier version.</summary>
     public int SupportedLevel { get; init; } = FeatureLevels.Known;
 
@@ -66,6 +69,7 @@ internal sealed record ServerOptions
         ElectionTicks = (int)Math.Ceiling(ElectionTimeout / HeartbeatInterval),
         HeartbeatTicks = 1,
         CheckEntries = StateCheckEntries,
+        MaxConfigurationMiB = MaxConfigurationMiB,
         SupportedLevel = SupportedLevel,
         // Let idle groups quiesce, that is, stop sending heartbeats. This is safe because either all peers are in this
         // process, or the silos detect the loss of a leader's silo without heartbeats.

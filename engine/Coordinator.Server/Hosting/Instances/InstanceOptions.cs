@@ -124,6 +124,9 @@ public sealed class InstanceOptions
     /// <inheritdoc cref="Server.Hosts.ServerOptions.SupportedLevel"/>
     internal int SupportedLevel { get; set; } = Replica.State.FeatureLevels.Known;
 
+    /// <inheritdoc cref="Server.Hosts.ServerOptions.MaxConfigurationMiB"/>
+    internal int MaxConfigurationMiB { get; set; }
+
     /// <summary>The value that was assigned to <see cref="Connections"/>, or null if there is none.</summary>
     internal InstanceConnections? ChosenConnections { get; private set; }
 

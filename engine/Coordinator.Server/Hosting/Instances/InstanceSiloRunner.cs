@@ -181,6 +181,7 @@ internal sealed class InstanceSiloRunner(
         IsApplicationInstance = true,
         SupportedLevel = options.SupportedLevel,
         AllowFsyncOff = options.AllowFsyncOff,
+        MaxConfigurationMiB = options.MaxConfigurationMiB,
         // The silo announces the ID of its encryption key. An instance without a key then rejects secret values.
         Interfaces = interfaces,
     };

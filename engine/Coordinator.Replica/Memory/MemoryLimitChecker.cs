@@ -1,0 +1,72 @@
+using Coordinator.Contracts;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Replica;
+
+/// <summary>Rejects the writes of settings that would exceed the leader's <see cref="MemoryLimits"/>.</summary>
+/// <remarks>
+/// Accepted writes count until they complete, so concurrent writers cannot exceed a limit together. Deletes, locks,
+/// partition records, drops of rollouts and Orleans' membership always pass.
+/// </remarks>
+internal sealed class MemoryLimitChecker(ReplicaContext replica)
+{
+    /// <summary>Smaller writes fill the log and the history too slowly to matter.</summary>
+    private const int LargeWriteBytes = 4096;
+
+    /// <summary>Drafts have their own room, so that changes are still validated at the limit.</summary>
+    private const long DraftBytes = 4 << 20;
+
+    private readonly Queue<(CommandTicket Ticket, long Growth, int Bytes)> _pending = new();
+    private long _pendingGrowth;
+    private long _pendingBytes;
+    private SettingsUsage _reported;
+
+    /// <summary>Forgets completed writes, and reports this group's usage to the other groups of the process.</summary>
+    public void EndTurn()
+    {
+        while (_pending.TryPeek(out (CommandTicket Ticket, long Growth, int Bytes) oldest) && oldest.Ticket.IsCompleted)
+        {
+            _pending.Dequeue();
+            (_pendingGrowth, _pendingBytes) = (_pendingGrowth - oldest.Growth, _pendingBytes - oldest.Bytes);
+        }
+        if (replica.Options.Memory is { } limits && SettingsUsage.Of(replica.State.Config) is var usage && usage != _reported)
+            limits.Usage.Update(replica.Key.Group, _reported = usage);
+    }
+
+    /// <summary>Returns the error for a command, or reserves its memory and returns <see langword="null"/>.</summary>
+    public (ErrorCode Code, string Message)? Admit(CommandTicket ticket)
+    {
+        (Command command, ConfigStore store, int bytes) = (ticket.Command, replica.State.Config, ticket.Payload.Length);
+        if (replica.Options.Memory is not { } limits || command.AuditAction == AuditAction.DropRollout
+            || (command.RollBackConfig is null && !SettingsGrowthEstimator.PutsSetting(command)))
+        {
+            return null;
+        }
+        SettingsUsage used = limits.Usage.Update(replica.Key.Group, SettingsUsage.Of(store));
+        long room = limits.CurrentBytes - used.Current;
+        // A rollback restores at most the history. This check usually avoids a scan of its prefix.
+        if (command.RollBackConfig is not null && used.History <= room)
+            return null;
+        long growth = Math.Max(0, SettingsGrowthEstimator.Of(command, store));
+        bool isDraft = command.AuditAction == AuditAction.DraftRollout;
+        if (isDraft && room < DraftBytes && command.Transaction?.Then.FirstOrDefault(operation => operation.Put is not null) is { } draft)
+            room = Math.Max(room, DraftBytes - SettingsGrowthEstimator.SizeOfDrafts(store, draft.Put.Key));
+        if (growth > 0 && growth > room)
+            return Full("The settings", limits.CurrentBytes, "Delete keys", limits);
+        bool isLarge = bytes >= LargeWriteBytes;
+        if (isLarge && !isDraft && Math.Min(used.Current, limits.CurrentBytes) + used.History > limits.TotalBytes)
+            return Full("The settings and their history", limits.TotalBytes, "Erase old values with coordctl config erase-history", limits);
+        if ((growth > 0 && growth + _pendingGrowth > room) || (isLarge && _pendingBytes + replica.Activation.Snapshots.BacklogBytes > limits.BacklogBytes))
+            return (ErrorCode.Overloaded, "Earlier changes of settings are still being stored. Try again shortly.");
+        _pending.Enqueue((ticket, growth, bytes));
+        (_pendingGrowth, _pendingBytes) = (_pendingGrowth + growth, _pendingBytes + bytes);
+        return null;
+    }
+
+    private static (ErrorCode, string) Full(string subject, long limit, string remedy, MemoryLimits limits) => (
+        ErrorCode.ConfigurationFull,
+        limits.OverrideBytes > 0
+            ? $"{subject} would exceed {limit >> 20} MiB. {remedy}, or raise Coordinator:MaxConfigurationMiB."
+            : $"{subject} would exceed {limit >> 20} MiB, which is the most that a process with a {limits.HeapBytes >> 20} MiB heap can safely reload. "
+                + $"{remedy}, add memory, or override the limit with Coordinator:MaxConfigurationMiB.");
+}
