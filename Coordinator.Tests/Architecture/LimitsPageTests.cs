@@ -62,6 +62,9 @@ public sealed class LimitsPageTests
         [nameof(LockTable.MaxDelayedResources)] = ("Names blocked by", Number(LockTable.MaxDelayedResources)),
         [nameof(ReplicaOptions.ConfigurationLimit)] = ("Configuration size", Bytes(ReplicaOptions.ConfigurationLimit)),
         [nameof(ReplicaOptions.StateBytesMax)] = ("Total state", Bytes(new ReplicaOptions().StateBytesMax)),
+        ["Small heap"] = ("Heap of 384 MiB", SettingsLimit(384)),
+        ["Medium heap"] = ("Heap of 768 MiB", SettingsLimit(768)),
+        ["Large heap"] = ("Heap of 3 GiB", SettingsLimit(3072)),
 
         [nameof(JobTable.MaxJobs)] = ("Scheduled jobs", Number(JobTable.MaxJobs)),
         [nameof(JobTable.MaxFollowed)] = ("Jobs followed per session", Number(JobTable.MaxFollowed)),
@@ -116,6 +119,9 @@ public sealed class LimitsPageTests
         Page.SkipWhile(line => line != "## Limits")
             .Where(line => line.StartsWith("| ", StringComparison.Ordinal) && !line.StartsWith("| Limit |", StringComparison.Ordinal)),
         line => Assert.True(Rows.Values.Any(limit => line.StartsWith($"| {limit.Row}", StringComparison.Ordinal)), line));
+
+    private static string SettingsLimit(long heapMiB) =>
+        $"{new MemoryLimits(heapMiB << 20, 0, new Coordinator.Peers.ProcessSettingsUsage(1)).CurrentBytes >> 20} MiB";
 
     private static string Number(long number) => number.ToString("#,0", CultureInfo.InvariantCulture);
 

@@ -1,8 +1,10 @@
 using Coordinator.Contracts;
 using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Google.Protobuf;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Replica;
 
@@ -21,8 +23,6 @@ public sealed class MemoryLimitTests
     [Theory]
     [InlineData(192, 9)]
     [InlineData(384, 28)]
-    [InlineData(768, 105)]
-    [InlineData(3072, 566)]
     public void The_limit_follows_from_the_heap(long heap, long limit) => Assert.Equal(limit, new MemoryLimits(heap << 20, 0, _usage).CurrentBytes >> 20);
 
     [Fact]
@@ -75,6 +75,21 @@ public sealed class MemoryLimitTests
         _usage.Update(1, new(0, 80 << 20));
 
         Assert.Equal((ErrorCode.ConfigurationFull, ErrorCode.Ok), (Do(Put("a")), Do(Put("a", 1))));
+    }
+
+    [Fact]
+    public void Large_snapshots_load_one_at_a_time_unless_a_load_stalls()
+    {
+        FakeTimeProvider time = new();
+        SnapshotLoadLimiter loads = new(100, time);
+
+        Assert.True(loads.TryReserve(new(0, new(1)), 500));
+        Assert.False(loads.TryReserve(new(0, new(2)), 60));
+        loads.Release(new(0, new(1)));
+        Assert.True(loads.TryReserve(new(0, new(2)), 60));
+        Assert.False(loads.TryReserve(new(0, new(3)), 60));
+        time.Advance(TimeSpan.FromSeconds(10));
+        Assert.True(loads.TryReserve(new(0, new(3)), 60));
     }
 
     private static Command Put(string key, int bytes = 100_000) => new() { PutConfig = new() { Key = key, Value = ByteString.CopyFrom(new byte[bytes]) } };

@@ -67,7 +67,8 @@ public sealed class StateSizeEstimatorTests
     {
         string writer = new('w', 1000);
         _group.Apply(new Command { PutConfig = new PutConfig { Key = "a" }, Identity = new Identity { Name = writer } });
-        Assert.InRange(_group.State.ConfigurationBytes, 1000, 1100);
+        // The first 256 characters are also stored as the author.
+        Assert.InRange(_group.State.ConfigurationBytes, 1256, 1356);
         _group.Delete("a");
         Assert.Equal(0, _group.State.ConfigurationBytes);
     }

@@ -100,6 +100,7 @@ public sealed class PeerLoop : IAsyncDisposable
         DatabaseStart = activated.Loaded.DatabaseStart;
         _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
+        SnapshotLoadLimiter.OfProcess.Release(Key);
         _storage = new PeerStorageWorker(
             activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed);
         _status = _replica.GetStatus();
@@ -300,6 +301,7 @@ public sealed class PeerLoop : IAsyncDisposable
                 break;
             case PeerLoopInput.Reactivated reactivated:
                 _replica.Reactivated(reactivated.Loaded);
+                SnapshotLoadLimiter.OfProcess.Release(Key);
                 DatabaseStart = reactivated.Loaded.DatabaseStart;
                 if (IsAlone)
                     _replica.Campaign();

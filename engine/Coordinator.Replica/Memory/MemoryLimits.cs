@@ -11,7 +11,7 @@ namespace Coordinator.Replica;
 internal sealed record MemoryLimits(long HeapBytes, long OverrideBytes, IProcessSettingsUsage Usage)
 {
     /// <summary>
-    /// A start holds the state and up to three serialized copies. The fifth part is for logs and the application.
+    /// A start holds the state and up to two serialized copies. Two parts remain for logs and the application.
     /// </summary>
     private const int HeapParts = 5;
 

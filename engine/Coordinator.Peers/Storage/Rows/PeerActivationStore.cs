@@ -107,6 +107,7 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
     private async Task<ActivationResult> LoadAsync(PeerKey key, Takeover taken, CancellationToken cancellationToken)
     {
         long logBytes = await connections.UseAsync(LogTableSelector.ReadBytesMaxAsync, cancellationToken);
+        await SnapshotLoadLimiter.OfProcess.ReserveAsync(key, taken.SnapshotBytes, cancellationToken);
         return await connections.UseAsync(
             connection => PeerLoader.LoadAsync(connection, key, taken.Epoch), cancellationToken, taken.SnapshotBytes + logBytes);
     }
