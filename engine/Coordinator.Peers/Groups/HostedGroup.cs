@@ -78,8 +78,9 @@ internal sealed class HostedGroup : IGatewayHost, IAsyncDisposable
     /// </summary>
     public PeerLoop CreatePeer(ReplicaOptions options, Func<ReplicaOptions, PeerLoop> create)
     {
+        MemoryLimits limits = new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, (long)options.MaxConfigurationMiB << 20, _all.SettingsUsage);
         lock (_creating)
-            return create(options with { RecordPool = _records });
+            return create(limits.ApplyTo(options) with { RecordPool = _records });
     }
 
     /// <summary>
@@ -202,8 +203,11 @@ internal sealed class HostedGroup : IGatewayHost, IAsyncDisposable
     {
         lock (_attaching)
         {
+            bool hadPeers = _peers.Count > 0;
             _peers = [.. running().OrderBy(peer => peer.Peer)];
             Gateway.Attach(_peers);
+            if (hadPeers && _peers.Count == 0)
+                _all.SettingsUsage.Update(Number, default);
         }
         Changed();
     }

@@ -1,5 +1,3 @@
-using System.Buffers;
-using Coordinator.Contracts;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Recovery;
@@ -75,10 +73,9 @@ internal static class DataLossRecovery
             Peers = [.. state.Membership.Peers.Select(peer => peer with { StorageId = storageIds.GetValueOrDefault(peer.Id, peer.StorageId) })],
         };
         CoordinationState renewed = RestoredState.Create(state, membership, start, term, GraceOf(state, loaded.Entries, isUpgrade), keepsHistory: isUpgrade);
-        ArrayBufferWriter<byte> snapshot = new();
-        renewed.WriteSnapshot(snapshot);
+        ReadOnlyMemory<byte> snapshot = renewed.Freeze().Serialize();
         HardState hardState = new(term, PeerId.None, start);
-        NewPeer[] stored = [.. peers.Select(peer => new NewPeer(peer.Key, storageIds[peer.Key.Peer], hardState, start, term, snapshot.WrittenMemory))];
+        NewPeer[] stored = [.. peers.Select(peer => new NewPeer(peer.Key, storageIds[peer.Key.Peer], hardState, start, term, snapshot))];
         return (stored, GracePeriod.RemainingIn(renewed));
     }
 
@@ -90,10 +87,6 @@ internal static class DataLossRecovery
     private static GracePeriod GraceOf(CoordinationState state, IReadOnlyList<Entry> entries, bool isUpgrade)
     {
         GracePeriod grace = GracePeriod.Covering(state, isComplete: isUpgrade).AtLeast(GracePeriod.ForAll((long)MinHoldBack.TotalMicroseconds));
-        return isUpgrade ? grace : grace.AtLeast(HoldsIn(entries)).AtLeast(state.Skipped.GetRecentHolds(state.AppliedIndex));
+        return isUpgrade ? grace : grace.AtLeast(GracePeriod.CoveringLog(entries)).AtLeast(state.Skipped.GetRecentHolds(state.AppliedIndex));
     }
-
-    /// <summary>Returns the period that outlasts any grant with the TTLs and lock delays in a log.</summary>
-    public static GracePeriod HoldsIn(IReadOnlyList<Entry> entries) => GracePeriod.Covering(
-        entries.Where(entry => entry.Type == EntryType.Normal && !entry.Data.IsEmpty).Select(entry => Command.Parser.ParseFrom(entry.Data.Span)));
 }

@@ -96,9 +96,11 @@ public sealed class PeerLoop : IAsyncDisposable
         StorageId = activated.Loaded.StorageId;
         _isShared = activated.IsShared;
         Database = database;
+        Memory = options.Memory;
         DatabaseStart = activated.Loaded.DatabaseStart;
         _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
+        SnapshotLoadLimiter.OfProcess.Release(Key);
         _storage = new PeerStorageWorker(
             activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed);
         _status = _replica.GetStatus();
@@ -126,6 +128,9 @@ public sealed class PeerLoop : IAsyncDisposable
 
     /// <summary>The database that stores the peer's rows.</summary>
     internal PeerDatabase Database { get; }
+
+    /// <inheritdoc cref="ReplicaOptions.Memory"/>
+    internal MemoryLimits? Memory { get; }
 
     /// <inheritdoc cref="LoadedPeer.DatabaseStart"/>
     internal long DatabaseStart { get; private set; }
@@ -296,6 +301,7 @@ public sealed class PeerLoop : IAsyncDisposable
                 break;
             case PeerLoopInput.Reactivated reactivated:
                 _replica.Reactivated(reactivated.Loaded);
+                SnapshotLoadLimiter.OfProcess.Release(Key);
                 DatabaseStart = reactivated.Loaded.DatabaseStart;
                 if (IsAlone)
                     _replica.Campaign();

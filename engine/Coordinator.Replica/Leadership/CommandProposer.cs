@@ -33,7 +33,8 @@ internal sealed class CommandProposer(
     public void Add(CommandTicket ticket)
     {
         JobCommandTimestamper.Set(ticket, replica.UnixMs);
-        if (replica.IsLeader && checks.RejectionOf(ticket.Command) is { } rejection)
+        ErasureGraceRecorder.Set(ticket, replica);
+        if (replica.IsLeader && checks.RejectionOf(ticket) is { } rejection)
         {
             responses.Complete(ticket, new CommandResult { Error = rejection.Code }, rejection.Message);
             return;

@@ -1,4 +1,3 @@
-using System.Buffers;
 using Coordinator.Grains;
 using Coordinator.Grains.Recovery;
 using Coordinator.Grains.Storage;
@@ -37,15 +36,14 @@ internal static class LogIndexJump
         bool isNew = loaded.Entries.Count == 0 && loaded.HardState.Vote.IsNone && index - loaded.Snapshot.Pointer.Index < NewStateUs;
         if (isNew || index > MaxIndex || ReplayIfAlone(loaded) is not { FeatureLevel: >= FeatureLevels.IndexJumps } state || index <= state.AppliedIndex)
             return null;
-        state.SkipTo(index, DataLossRecovery.HoldsIn(loaded.Entries));
-        ArrayBufferWriter<byte> data = new(loaded.Snapshot.Data.Length);
-        state.WriteSnapshot(data);
-        SnapshotPointer pointer = new(loaded.Epoch, SnapshotId, index, state.AppliedTerm, SnapshotPointer.ChunksOf(data.WrittenCount), data.WrittenCount);
+        state.SkipTo(index, GracePeriod.CoveringLog(loaded.Entries));
+        ReadOnlyMemory<byte> data = state.Freeze().Serialize();
+        SnapshotPointer pointer = new(loaded.Epoch, SnapshotId, index, state.AppliedTerm, SnapshotPointer.ChunksOf(data.Length), data.Length);
         return loaded with
         {
             WriteSeq = loaded.WriteSeq + 1,
             HardState = loaded.HardState with { Commit = index },
-            Snapshot = new StoredSnapshot(pointer, data.WrittenMemory),
+            Snapshot = new StoredSnapshot(pointer, data),
             Entries = [],
         };
     }

@@ -23,6 +23,8 @@ internal static class ConfigArchiveSnapshotSection
             writer.Int64(saved);
             writer.Int64(resumed);
         }
+        if (state.FeatureLevel >= FeatureLevels.StoragePurges)
+            writer.Int64(state.ErasedIndex);
     }
 
     public static void ReadLimits(CoordinationState state, SnapshotReader reader)
@@ -42,6 +44,8 @@ internal static class ConfigArchiveSnapshotSection
             long saved = reader.Int64("the last revision of a backup", 0, compacted - 1);
             archive.Restores.Add((saved, reader.Int64("the first revision after a restore", saved + 1, compacted)));
         }
+        if (state.FeatureLevel >= FeatureLevels.StoragePurges)
+            state.ErasedIndex = reader.Int64("the index of the last erasure", 0, state.AppliedIndex);
     }
 
     public static void Write(ArchivedConfigVersion version, int level, SnapshotWriter writer)
@@ -54,6 +58,9 @@ internal static class ConfigArchiveSnapshotSection
             Write(version.Start, writer);
         Write(version.End, writer);
         writer.Int64(version.EndLogTimeUs);
+        if (version.Record is null)
+            ConfigSnapshotSection.WriteAuthor(version.Authors.Start, level, writer);
+        ConfigSnapshotSection.WriteAuthor(version.Authors.End, level, writer);
     }
 
     public static void ReadVersions(CoordinationState state, SnapshotReader reader)
@@ -87,7 +94,8 @@ internal static class ConfigArchiveSnapshotSection
             kind == ArchivedConfigVersionKind.LostPrefix
                 ? reader.Text("an archived prefix")
                 : StateSnapshotSerializer.ReadName(reader, "an archived key", previous: null);
-        ConfigRecord? record = kind is ArchivedConfigVersionKind.Replaced or ArchivedConfigVersionKind.Deleted ? ConfigSnapshotSection.ReadRecord(state, reader)
+        ConfigRecord? record = kind is ArchivedConfigVersionKind.Replaced or ArchivedConfigVersionKind.Deleted
+            ? state.Config.ShareOld(key, ConfigSnapshotSection.ReadRecord(state, reader))
             : null;
         TimestampedRevision start = record is null
             ? ReadRevision(reader, "the start of an archived version", 1, state.Revision)
@@ -95,7 +103,8 @@ internal static class ConfigArchiveSnapshotSection
         long minEnd = Math.Max(start.Revision + 1, previous?.End.Revision ?? state.Config.Archive.Oldest.Revision + 1);
         TimestampedRevision end = ReadRevision(reader, "the end of an archived version", minEnd, state.Config.History.CompactedRevision);
         long logTimeUs = reader.Int64("the log time of an archived version", previous?.EndLogTimeUs ?? 0, state.LogTimeUs);
-        return new ArchivedConfigVersion(kind, key, record, start, end, logTimeUs);
+        (string, string) authors = (record?.Author ?? ConfigSnapshotSection.ReadAuthor(state, reader), ConfigSnapshotSection.ReadAuthor(state, reader));
+        return new ArchivedConfigVersion(kind, key, record, start, end, logTimeUs, authors);
     }
 
     private static void Write(TimestampedRevision revision, SnapshotWriter writer)

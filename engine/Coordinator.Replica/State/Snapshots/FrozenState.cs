@@ -92,6 +92,17 @@ public sealed class FrozenState
         }
     }
 
+    /// <summary>Returns the snapshot in an array of its size. A growing buffer would need up to triple that.</summary>
+    internal ReadOnlyMemory<byte> Serialize()
+    {
+        var counter = new SnapshotWriter(output: null) { OnlyCounts = true };
+        foreach (bool isLast in WriteParts(counter))
+            continue;
+        var bytes = new ArrayBufferWriter<byte>(checked((int)counter.Length + sizeof(uint)));
+        WriteAll(bytes);
+        return bytes.WrittenMemory;
+    }
+
     internal ulong ComputeHash() => WriteAll(output: null).Hash;
 
     private SnapshotWriter WriteAll(IBufferWriter<byte>? output)
@@ -130,6 +141,8 @@ public sealed class FrozenState
             ConfigSnapshotSection.Write(records.Key, records.Current, _level, writer);
             yield return false;
         }
+        // A reader can skip the keys if another replica has parsed them.
+        writer.ForgetRepeatedTexts();
         writer.Int32(_changes.Length);
         for (int i = _changes.Length - 1; i >= 0; i--)
         {
@@ -145,7 +158,7 @@ public sealed class FrozenState
         }
         // Damaged memory in a shared record would reach the snapshots of all peers, where no comparison could find it
         // (safety rule 9). The peer stops instead, and its storage stays intact.
-        if (_sharedHash is { } expected && expected != HashConfiguration())
+        if (!writer.OnlyCounts && _sharedHash is { } expected && expected != HashConfiguration())
             throw new InvalidOperationException($"The settings at index {Index} were damaged in memory. Check this machine's memory, and restart the server.");
         writer.Finish();
         yield return true;
@@ -159,9 +172,9 @@ public sealed class FrozenState
         while (records.MoveNext())
             hash += records.Current.HashWith(records.Key);
         foreach (ConfigChange change in _changes)
-            hash += new ConfigChange(change.Key, change.Revision, change.LogTimeUs, change.UnixMs, change.Before, change.After).Hash();
-        foreach (ArchivedConfigVersion version in _archived)
-            hash += new ArchivedConfigVersion(version.Kind, version.Key, version.Record, version.Start, version.End, version.EndLogTimeUs).Hash;
+            hash += change.Copy().Hash();
+        foreach (ArchivedConfigVersion old in _archived)
+            hash += new ArchivedConfigVersion(old.Kind, old.Key, old.Record, old.Start, old.End, old.EndLogTimeUs, old.Authors).Hash;
         return hash;
     }
 
