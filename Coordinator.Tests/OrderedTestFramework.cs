@@ -26,6 +26,7 @@ public sealed class OrderedTestFramework : XunitTestFramework
     public OrderedTestFramework(IMessageSink diagnostics)
         : base(new NullMessageSink())
     {
+        ChangedNpgsqlDefaults.ApplyModeOfRun();
         _progress = new(diagnostics);
         ThreadPool.GetMinThreads(out _, out int completionPorts);
         ThreadPool.SetMinThreads(ThreadsPerCore * Environment.ProcessorCount, completionPorts);

@@ -60,7 +60,7 @@ internal static class AdoNetMembershipTableSealer
             WHERE m.deployment = $1 AND version < 0
             """,
             row => (row.GetInt32(0), row.GetBoolean(1), row.IsDBNull(2) ? null : new SiloMembershipRow(
-                row.GetString(2), row.GetString(3), row.GetString(4), (MemberStatus)row.GetInt32(5), row.GetInt32(6), row.GetDateTime(7), row.GetDateTime(8))),
+                row.GetString(2), row.GetString(3), row.GetString(4), (MemberStatus)row.GetInt32(5), row.GetInt32(6), row.GetUtcTime(7), row.GetUtcTime(8))),
             cluster);
         return rows.Count == 0 ? null : new(rows[0].Version, [.. rows.Select(row => row.Member).OfType<SiloMembershipRow>()], rows[0].UsesKeys);
     }

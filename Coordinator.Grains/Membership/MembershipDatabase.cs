@@ -48,7 +48,7 @@ internal sealed class MembershipDatabase(string name, string connectionString) :
     {
         await using PooledCommand command = source.CreateCommand(sql);
         foreach (object value in values)
-            command.Parameters.Add(new NpgsqlParameter { Value = value });
+            command.Parameters.AddValue(value);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         List<T> rows = [];
         while (await reader.ReadAsync())

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text.Json;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica.Registers;
 using Copy = Coordinator.Replica.Registers.PaxosRegisterAcceptor<Coordinator.Grains.MembershipRegisterContent>;
 
@@ -127,7 +128,7 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
                 coalesce(array_agg({AdoNetMembershipTableSealer.SiloSql}), ARRAY[]::text[]), coalesce(array_agg(alive_at), ARRAY[]::timestamptz[])
             FROM coordinator_orleans.member WHERE deployment = $1
             """,
-            row => (row.GetFieldValue<byte[]>(0), row.GetFieldValue<string[]>(1), row.GetFieldValue<DateTime[]>(2)), cluster))[0];
+            row => (row.GetFieldValue<byte[]>(0), row.GetFieldValue<string[]>(1), row.GetUtcTimes(2)), cluster))[0];
         _heartbeats[database.Name] = silos.Zip(times).ToDictionary();
         return copy;
     }

@@ -68,7 +68,7 @@ internal sealed class DatabaseOwnershipTable(ConnectionSource tables, string clu
     {
         string[] known = [Address, .. members.Select(member => member.ToParsableString())];
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync();
-        await using NpgsqlBatch batch = new(connection);
+        await using NpgsqlBatch batch = ConnectionSource.CreateBatch(connection);
         batch.BatchCommands.Add(new($"SELECT pg_advisory_xact_lock({AdvisoryLock})"));
         batch.BatchCommands.Add(new(
             $"""

@@ -1,7 +1,6 @@
 using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Npgsql;
 
@@ -54,7 +53,7 @@ internal sealed class OrleansProviderDataSource(ConnectionSource tables) : DbDat
 
         protected override DbTransaction BeginDbTransaction(IsolationLevel isolationLevel) => inner.BeginTransaction(isolationLevel);
 
-        protected override DbCommand CreateDbCommand() => new Command(source, inner);
+        protected override DbCommand CreateDbCommand() => new OrleansProviderCommand(source, inner);
 
         protected override void Dispose(bool disposing)
         {
@@ -62,19 +61,5 @@ internal sealed class OrleansProviderDataSource(ConnectionSource tables) : DbDat
                 inner.Dispose();
             base.Dispose(disposing);
         }
-    }
-
-    private sealed class Command(ConnectionSource source, NpgsqlConnection connection) : NpgsqlCommand(null, connection)
-    {
-        // Both statements share one implicit transaction. Outside a DO block, SET LOCAL would raise a warning.
-        [AllowNull]
-        public override string CommandText
-        {
-            get => base.CommandText;
-            set => base.CommandText = $"DO $$ BEGIN SET LOCAL search_path = {OrleansTables.Schema}; END $$; {value}";
-        }
-
-        protected override Task<DbDataReader> ExecuteDbDataReaderAsync(CommandBehavior behavior, CancellationToken cancellationToken) =>
-            source.ObserveAsync(base.ExecuteDbDataReaderAsync(behavior, cancellationToken));
     }
 }

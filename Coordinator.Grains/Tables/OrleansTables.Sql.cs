@@ -83,18 +83,19 @@ public static partial class OrleansTables
 
         """ + DurabilityMarkerSchema.MarkerTable;
 
+    // The providers treat each time as UTC, but Npgsql's legacy timestamp behavior converts timestamptz to local time.
     private const string MemberColumns =
         """
         m.deployment AS DeploymentId, s.address AS Address, s.port AS Port, s.generation AS Generation, s.name AS SiloName,
         s.host AS HostName, s.status AS Status, s.proxy_port AS ProxyPort, s.suspicions AS SuspectTimes,
-        s.started_at AS StartTime, s.alive_at AS IAmAliveTime, m.version AS Version
+        s.started_at AT TIME ZONE 'UTC' AS StartTime, s.alive_at AT TIME ZONE 'UTC' AS IAmAliveTime, m.version AS Version
         """;
 
     private const string OneMember =
         "deployment = @DeploymentId AND address = @Address AND port = @Port AND generation = @Generation";
 
     private const string ReminderColumns =
-        "SELECT grain AS GrainId, name AS ReminderName, started_at AS StartTime, period_ms AS Period, version AS Version FROM reminder";
+        "SELECT grain AS GrainId, name AS ReminderName, started_at AT TIME ZONE 'UTC' AS StartTime, period_ms AS Period, version AS Version FROM reminder";
 
     private const string OneState =
         """

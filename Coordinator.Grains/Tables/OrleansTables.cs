@@ -33,6 +33,8 @@ public static partial class OrleansTables
         if (!builder.ShouldSerialize(PoolSizeKey))
             builder.MaxPoolSize = ConnectionProfile.Tables.PoolSize;
         builder.SearchPath = Schema;
+        // With Npgsql's legacy timestamp behavior, the providers send UTC times without a time zone.
+        builder.Timezone = "UTC";
         return builder.ConnectionString;
     }
 
@@ -80,7 +82,7 @@ public static partial class OrleansTables
 
     private static async Task ExecuteAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
     {
-        await using var command = new NpgsqlCommand(sql, connection);
+        await using NpgsqlBatch command = connection.CreateScript(sql);
         await command.ExecuteNonQueryAsync(cancellationToken);
     }
 }

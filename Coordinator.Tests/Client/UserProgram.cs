@@ -21,6 +21,7 @@ internal static class UserProgram
     {
         if (args is not [var program, var address])
             return 2;
+        Postgres.ChangedNpgsqlDefaults.ApplyModeOfRun();
         if (PackagePrograms.TryRun(program, address.Split('\n')))
             return 0;
         ThreadPool.SetMaxThreads(PoolThreads, PoolThreads);

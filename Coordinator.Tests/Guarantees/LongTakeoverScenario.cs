@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Peers.Storage;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Guarantees.Deployments;
 using Npgsql;
@@ -20,7 +21,7 @@ internal static class LongTakeoverScenario
         // The successor takes the epoch, and then waits for this table.
         await using (NpgsqlConnection slowDisk = await deployment.ConnectToDatabaseAsync())
         {
-            await using NpgsqlCommand block = new("BEGIN; LOCK coordinator.snapshot_chunk", slowDisk);
+            await using NpgsqlBatch block = slowDisk.CreateScript("BEGIN; LOCK coordinator.snapshot_chunk");
             await block.ExecuteNonQueryAsync();
             await deployment.SignalLeaderAsync(UnixSignal.Kill);
             waiting = first.Locks.AcquireAsync("shop/served", WaitTimeout);

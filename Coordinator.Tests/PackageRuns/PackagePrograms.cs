@@ -54,6 +54,10 @@ internal static class PackagePrograms
             case (Upgrade.ServingInstanceProgram.Name, var arguments):
                 Upgrade.ServingInstanceProgram.RunAsync(arguments, GuaranteesPrograms.Register).GetAwaiter().GetResult();
                 return true;
+            case (Integrations.ChangedNpgsqlDefaultsTests.Program, [var connectionString, var folder, var connections, var rewritesSql]):
+                Postgres.ChangedNpgsqlDefaults.ApplyToProcess(bool.Parse(rewritesSql));
+                Integrations.ChangedNpgsqlDefaultsTests.RunAsync(connectionString, folder, connections).GetAwaiter().GetResult();
+                return true;
             case ("starving", [var connectionString, var folder]):
                 StarvingInstance.Run(connectionString, folder);
                 return true;

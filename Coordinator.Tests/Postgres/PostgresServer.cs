@@ -121,6 +121,8 @@ public sealed class PostgresServer : IAsyncLifetime
     {
         string name = $"test{++_databases}";
         await ExecuteAsync($"CREATE DATABASE {name}");
+        if (ChangedNpgsqlDefaults.ModeOfRun is not null)
+            await ChangedNpgsqlDefaults.ApplyToDatabaseAsync(this, name);
         return name;
     }
 

@@ -83,6 +83,27 @@ public sealed class ConnectionSourceTests(PostgresServer server) : StorageTest(s
         Assert.Equal("on", await RunAsync(storage, "SHOW synchronous_commit"));
     }
 
+    [PgBouncerFact]
+    public async Task Heartbeats_run_at_read_committed_regardless_of_the_default_of_the_database()
+    {
+        await ChangedNpgsqlDefaults.ApplyToDatabaseAsync(Server, Database);
+        PgBouncer pooler = await StartPoolerAsync();
+        await using ConnectionSource direct = Open(Direct), pooled = Open(pooler.ConnectionString(Database));
+
+        Assert.Equal("read committed", await RunAsync(direct, "SHOW transaction_isolation"));
+        Assert.Equal("read committed", await RunAsync(pooled, "SHOW transaction_isolation"));
+    }
+
+    [Fact]
+    public void A_script_is_split_only_between_statements()
+    {
+        string[] statements = ["SELECT 'a;''b', \"c;\"", "-- It's a comment;\nDO $$ BEGIN NULL; END $$", "SELECT ''"];
+
+        using NpgsqlBatch batch = Admin.CreateScript(string.Join(";\n;", statements));
+
+        Assert.Equal(statements, batch.BatchCommands.Select<NpgsqlBatchCommand, string>(command => command.CommandText));
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -103,13 +103,12 @@ public static class SurvivorReader
     /// </summary>
     private static async Task BeginAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        await using var begin = new NpgsqlCommand(
+        await using NpgsqlBatch begin = connection.CreateScript(
             """
             BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
             SET LOCAL enable_seqscan = off;
             SET LOCAL enable_bitmapscan = off
-            """,
-            connection);
+            """);
         await begin.ExecuteNonQueryAsync(cancellationToken);
     }
 

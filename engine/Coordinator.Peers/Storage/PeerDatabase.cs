@@ -132,13 +132,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal async Task<DateTimeOffset> ReadEarliestTimeAsync(CancellationToken cancellationToken) => (await ReadClocksAsync(cancellationToken)).Min();
 
     private Task<DateTimeOffset[]> ReadClocksAsync(CancellationToken cancellationToken) => _connections.UseAsync(
-        async connection =>
-        {
-            await using var command = new NpgsqlCommand("SELECT clock_timestamp()", connection);
-            DateTimeOffset reported = (DateTime)(await command.ExecuteScalarAsync())!, own = _connections.Time.GetUtcNow();
-            return new[] { reported, own };
-        },
-        cancellationToken);
+        async connection => new[] { await connection.ReadClockAsync(), _connections.Time.GetUtcNow() }, cancellationToken);
 
     /// <summary>
     /// Returns the description of the restored snapshots that was passed to <see cref="BootstrapAsync"/>, or

@@ -59,6 +59,17 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         SqlState: PostgresErrorCodes.TooManyConnections or PostgresErrorCodes.InvalidPassword or PostgresErrorCodes.InvalidAuthorizationSpecification,
     };
 
+    /// <summary>Creates a batch that runs at READ COMMITTED, also on a pooler's session with another default.</summary>
+    public static NpgsqlBatch CreateBatch(NpgsqlConnection connection, params ReadOnlySpan<NpgsqlBatchCommand> commands)
+    {
+        NpgsqlBatch batch = new(connection);
+        if (OriginOf(connection) is { IsReadCommitted: false })
+            batch.BatchCommands.Add(new NpgsqlBatchCommand(PostgresSessionConfigurator.ReadCommitted));
+        foreach (NpgsqlBatchCommand command in commands)
+            batch.BatchCommands.Add(command);
+        return batch;
+    }
+
     public Task<NpgsqlConnection> OpenConnectionAsync(CancellationToken cancellationToken = default) => OpenAsync(blocks: false, cancellationToken);
 
     /// <summary>Opens a connection on the calling thread. A new connection of a durable profile blocks.</summary>
@@ -286,11 +297,11 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
             throw new NpgsqlException($"{host} no longer accepts writes. {server.WriteBlocker}.");
         // Otherwise, abandoned statements that wait for a lock would accumulate on the server.
         _needsCancelRequests = !_profile.IsDurable && !_profile.IsSingleUse && !server.DetectsDisconnect;
-        Origins.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), new Origin(Route.Observe(server), server.IsReadOnly));
+        Origins.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), new Origin(Route.Observe(server), server.IsReadOnly, server.IsReadCommitted));
         ConnectionPoolerErrorClassifier.Record(_connectionString, !server.IsDirect);
     }
 
-    private sealed record Origin(int Generation, bool IsReadOnly);
+    private sealed record Origin(int Generation, bool IsReadOnly, bool IsReadCommitted);
 
     private sealed record Pool(string? Host, string? User, NpgsqlDataSource Source);
 }

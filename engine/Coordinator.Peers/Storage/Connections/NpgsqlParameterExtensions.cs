@@ -1,4 +1,5 @@
 using Npgsql;
+using NpgsqlTypes;
 
 namespace Coordinator.Peers.Storage;
 
@@ -10,6 +11,13 @@ internal static class NpgsqlParameterExtensions
         parameters.Add(new NpgsqlParameter<T> { TypedValue = value });
         return parameters;
     }
+
+    /// <summary>
+    /// Adds a positional parameter of any type. A <see cref="DateTime"/> is sent as <c>timestamptz</c>, because the
+    /// legacy timestamp behavior would make PostgreSQL interpret it in the session's time zone.
+    /// </summary>
+    public static void AddValue(this NpgsqlParameterCollection parameters, object value) =>
+        parameters.Add(value is DateTime ? new NpgsqlParameter { Value = value, NpgsqlDbType = NpgsqlDbType.TimestampTz } : new() { Value = value });
 
     /// <summary>
     /// Adds the next positional parameter, inferring its database type from <typeparamref name="T"/>.

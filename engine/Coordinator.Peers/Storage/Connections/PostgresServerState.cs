@@ -10,6 +10,9 @@ internal sealed record PostgresServerState(long StartedAt, bool IsDirect, bool D
 {
     public const string ReadOnlyReason = "The database is read-only because default_transaction_read_only is on. Connect to the database that accepts writes";
 
+    /// <summary>Whether the session's default isolation level is READ COMMITTED.</summary>
+    public bool IsReadCommitted { get; init; }
+
     /// <summary>The reason why the server cannot commit, without a final period, or null.</summary>
     public string? WriteBlocker =>
         IsStandby ? "The server is a read-only standby. Promote it, or connect to the primary"
@@ -20,7 +23,8 @@ internal sealed record PostgresServerState(long StartedAt, bool IsDirect, bool D
     /// <param name="setup">Statements without results that run first, in the same round trip.</param>
     public static async Task<PostgresServerState> ReadAsync(NpgsqlConnection connection, string setup = "", int? timeoutSeconds = null)
     {
-        await using NpgsqlCommand command = new(setup + Sql(connection), connection) { CommandTimeout = timeoutSeconds ?? connection.CommandTimeout };
+        await using NpgsqlBatch command = connection.CreateScript(setup + Sql(connection));
+        command.Timeout = timeoutSeconds ?? connection.CommandTimeout;
         await using NpgsqlDataReader row = await command.ExecuteReaderAsync();
         await row.ReadAsync();
         return Of(row);
@@ -29,7 +33,7 @@ internal sealed record PostgresServerState(long StartedAt, bool IsDirect, bool D
     /// <inheritdoc cref="ReadAsync"/>
     public static PostgresServerState Read(NpgsqlConnection connection, string setup = "")
     {
-        using NpgsqlCommand command = new(setup + Sql(connection), connection);
+        using NpgsqlBatch command = connection.CreateScript(setup + Sql(connection));
         using NpgsqlDataReader row = command.ExecuteReader();
         row.Read();
         return Of(row);
@@ -44,9 +48,10 @@ internal sealed record PostgresServerState(long StartedAt, bool IsDirect, bool D
             coalesce(current_setting('client_connection_check_interval', true), '0') <> '0',
             pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,
             current_setting('synchronous_standby_names') <> '' AND EXISTS (
-                SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' AND query_start < now() - interval '1 second')
+                SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' AND query_start < now() - interval '1 second'),
+            current_setting('default_transaction_isolation') = 'read committed'
         """;
 
     private static PostgresServerState Of(NpgsqlDataReader row) =>
-        new(row.GetInt64(0), row.GetBoolean(1), row.GetBoolean(2), row.GetBoolean(3), row.GetBoolean(4), row.GetBoolean(5));
+        new(row.GetInt64(0), row.GetBoolean(1), row.GetBoolean(2), row.GetBoolean(3), row.GetBoolean(4), row.GetBoolean(5)) { IsReadCommitted = row.GetBoolean(6) };
 }

@@ -21,13 +21,14 @@ internal static class PostgresSessionConfigurator
 
     // PostgreSQL resets this setting for each transaction. Unlike SET TRANSACTION, the statement raises no warning
     // outside a transaction block. It must precede the first query.
-    private const string ReadCommitted = "SET transaction_isolation = 'read committed'";
+    public const string ReadCommitted = "SET transaction_isolation = 'read committed'";
 
     private const string DetectDisconnect =
         "client_connection_check_interval = '2s'; EXCEPTION WHEN invalid_parameter_value OR undefined_object THEN NULL;";
 
     private const string DirectOnly =
         """
+        SET default_transaction_isolation = 'read committed';
         SET tcp_keepalives_idle = 4;
         SET tcp_keepalives_interval = 2;
         SET tcp_keepalives_count = 3;
@@ -55,7 +56,7 @@ internal static class PostgresSessionConfigurator
     public static async Task<PostgresServerState> InitializeAsync(NpgsqlConnection connection)
     {
         PostgresServerState server = await PostgresServerState.ReadAsync(
-            connection, IfDirect(connection, $"{Settings("SESSION")} SET default_transaction_isolation = 'read committed';"), InitializeTimeoutSeconds);
+            connection, IfDirect(connection, Settings("SESSION")), InitializeTimeoutSeconds);
         Sessions.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), server.IsDirect ? Direct : Pooled(server.StartedAt));
         return server;
     }

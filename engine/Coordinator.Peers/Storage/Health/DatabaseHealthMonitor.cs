@@ -189,9 +189,8 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
 
     private async Task<TimeSpan> ReadClockOffsetAsync(NpgsqlConnection connection)
     {
-        await using var command = new NpgsqlCommand("SELECT clock_timestamp()", connection);
         DateTimeOffset asked = _connections.Time.GetUtcNow();
-        var reported = (DateTime)(await command.ExecuteScalarAsync())!;
+        DateTimeOffset reported = await connection.ReadClockAsync();
         return ClockOffset.AtLeast(asked, reported, _connections.Time.GetUtcNow());
     }
 

@@ -130,14 +130,13 @@ internal static class ClusterBootstrapStore
 
     private static async Task RejectUnlessEmptyAsync(NpgsqlConnection connection)
     {
-        await using var command = new NpgsqlCommand(
+        await using NpgsqlBatch command = connection.CreateScript(
             """
             LOCK TABLE coordinator.cluster, coordinator.peer IN SHARE ROW EXCLUSIVE MODE;
             SELECT (SELECT 'cluster ' || cluster_id FROM coordinator.cluster),
                    (SELECT 'peer ' || group_id || '/' || peer_id FROM coordinator.peer
                     ORDER BY group_id, peer_id LIMIT 1)
-            """,
-            connection);
+            """);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         await reader.ReadAsync();
         for (int column = 0; column < reader.FieldCount; column++)

@@ -122,7 +122,7 @@ internal static class SchemaMigrator
 
     private static async Task ExecuteAsync(NpgsqlConnection connection, string sql)
     {
-        await using var command = new NpgsqlCommand(sql, connection);
+        await using NpgsqlBatch command = connection.CreateScript(sql);
         await command.ExecuteNonQueryAsync();
     }
 }

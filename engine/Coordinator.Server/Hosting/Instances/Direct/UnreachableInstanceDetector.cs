@@ -1,5 +1,6 @@
 using System.Net;
 using Coordinator.Grains;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Npgsql;
 
@@ -56,7 +57,7 @@ internal sealed class UnreachableInstanceDetector(Func<IPEndPoint, CancellationT
         while (await rows.ReadAsync(cancellationToken))
         {
             IPEndPoint endpoint = new(IPAddress.Parse(rows.GetString(0)), rows.GetInt32(1));
-            listed.Add(new InstanceMembershipEntry(endpoint, rows.GetInt32(2), rows.GetDateTime(3), rows.GetBoolean(4), rows.GetBoolean(5)));
+            listed.Add(new InstanceMembershipEntry(endpoint, rows.GetInt32(2), rows.GetUtcTime(3), rows.GetBoolean(4), rows.GetBoolean(5)));
         }
         return listed;
     }

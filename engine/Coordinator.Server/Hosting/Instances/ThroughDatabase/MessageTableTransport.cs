@@ -185,7 +185,7 @@ internal sealed class MessageTableTransport : IAsyncDisposable
         _listens = _shared.Connection.IsDirect();
         if (_listens)
         {
-            await using NpgsqlCommand listen = new($"LISTEN \"{ChannelOf}{Address:N}\"; LISTEN {PrimaryInstanceRow.Channel}", _shared.Connection);
+            await using NpgsqlBatch listen = _shared.Connection.CreateScript($"LISTEN \"{ChannelOf}{Address:N}\"; LISTEN {PrimaryInstanceRow.Channel}");
             await listen.ExecuteNonQueryAsync();
         }
         // Messages that are older than a minute were addressed to an instance that has exited.

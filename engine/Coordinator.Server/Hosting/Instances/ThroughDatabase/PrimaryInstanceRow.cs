@@ -78,7 +78,8 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
     /// </param>
     public static async Task<PrimaryInstanceRow?> ExchangeAsync(NpgsqlConnection connection, Guid own, bool isLate)
     {
-        await using NpgsqlCommand exchange = new($"WITH written AS ({InstanceKeyTable.WritePrimaryHeartbeatSql}) {ReadSql}", connection);
+        await using NpgsqlBatch exchange = ConnectionSource.CreateBatch(
+            connection, new NpgsqlBatchCommand($"WITH written AS ({InstanceKeyTable.WritePrimaryHeartbeatSql}) {ReadSql}"));
         exchange.Add(own).Add(isLate);
         await using NpgsqlDataReader row = await exchange.ExecuteReaderAsync();
         return await row.ReadAsync() ? Parse(row) : null;
@@ -118,7 +119,7 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
         $"""
         UPDATE coordinator_orleans.instance_keeper
         SET address = $1, name = $2, backend = $3, began = (SELECT a.backend_start FROM pg_stat_get_activity($3) a), timeline = $5
-        WHERE address IS NOT DISTINCT FROM $4 AND (address IS NULL OR {InstanceKeyTable.PrimaryHeartbeatSql} = $6)
+        WHERE address IS NOT DISTINCT FROM $4::uuid AND (address IS NULL OR {InstanceKeyTable.PrimaryHeartbeatSql} = $6)
         """,
         cancellationToken, address, name, backend, (object?)seen.Address ?? DBNull.Value, timeline, seen.Heartbeat);
 
@@ -133,7 +134,7 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
         {
             IsToolWaiting = row.GetBoolean(4),
             Timeout = timeout,
-            Heartbeat = row.GetDateTime(5),
+            Heartbeat = row.GetUtcTime(5),
             Age = row.GetTimeSpan(6),
             PredatesRestart = row.GetBoolean(7),
         };
@@ -145,10 +146,7 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
     {
         await using NpgsqlBatch command = connection.CreateWrite($"{change} RETURNING {Report} IS NOT NULL");
         foreach (object value in values)
-        {
-            command.LastParameters().Add(value is DBNull
-                ? new NpgsqlParameter { Value = value, NpgsqlDbType = NpgsqlTypes.NpgsqlDbType.Uuid } : new NpgsqlParameter { Value = value });
-        }
+            command.LastParameters().AddValue(value);
         return await command.ExecuteScalarAsync(cancellationToken) is not null;
     }
 }
