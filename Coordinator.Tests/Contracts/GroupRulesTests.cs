@@ -72,7 +72,7 @@ public sealed class GroupRulesTests
                     Command.OperationOneofCase.RaiseFeatureLevel, Command.OperationOneofCase.CheckState,
                     Command.OperationOneofCase.CompactConfig, Command.OperationOneofCase.PutAccessPolicy,
                     Command.OperationOneofCase.CreateAccessToken, Command.OperationOneofCase.EndAccessToken,
-                    Command.OperationOneofCase.EndHoldBack, Command.OperationOneofCase.ExpireSession])
+                    Command.OperationOneofCase.EndHoldBack, Command.OperationOneofCase.ExpireSession, Command.OperationOneofCase.ReportClocks])
                 .Distinct().Order(),
             Enum.GetValues<Command.OperationOneofCase>().Order());
     }

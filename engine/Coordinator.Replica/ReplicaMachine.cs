@@ -144,6 +144,13 @@ public sealed class ReplicaMachine
     /// <summary>Whether Raft has a snapshot that the state has not loaded yet. Used by invariant checks.</summary>
     internal bool IsInstalling => _replica.Writes.Installing is not null;
 
+    /// <inheritdoc cref="CommandProposer.Clocks"/>
+    internal ReportClocks? Clocks
+    {
+        get => _proposer.Clocks;
+        set => _proposer.Clocks = value;
+    }
+
     /// <summary>An observer of applied entries, for invariant checks.</summary>
     internal EntryAppliedCallback? Applied
     {

@@ -215,7 +215,7 @@ internal static class AccessMatrix
     public static readonly Command[] NotForClients =
     [
         new() { KeepAlive = new KeepAlive() }, new() { AdvanceTime = new AdvanceTime() }, new() { CheckState = new CheckState() },
-        new() { RaiseFeatureLevel = new RaiseFeatureLevel { Level = 9 } },
+        new() { RaiseFeatureLevel = new RaiseFeatureLevel { Level = 9 } }, new() { ReportClocks = new ReportClocks() },
         new() { ExpireSession = new ExpireSession { Nonce = Google.Protobuf.ByteString.CopyFrom(new byte[CommandRules.NonceBytes]) } },
         new() { ChangePeers = new ChangePeers { Changes = { new PeerChange { Remove = 1 } } } },
     ];

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
@@ -20,4 +21,7 @@ internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence
 
     /// <inheritdoc cref="WitnessOptions.IsShared"/>
     public bool IsShared { get; init; }
+
+    /// <summary>The clocks after loading, or null if no recovery's grace period is running.</summary>
+    public ReportClocks? Clocks { get; init; }
 }

@@ -74,7 +74,7 @@ internal static class DataLossRecovery
         {
             Peers = [.. state.Membership.Peers.Select(peer => peer with { StorageId = storageIds.GetValueOrDefault(peer.Id, peer.StorageId) })],
         };
-        CoordinationState renewed = RestoredState.Create(state, membership, start, term, GraceOf(state, loaded.Entries, isUpgrade), keepsHistory: isUpgrade);
+        CoordinationState renewed = RestoredState.Recover(state, membership, start, term, GraceOf(state, loaded.Entries, isUpgrade), keepsHistory: isUpgrade);
         ArrayBufferWriter<byte> snapshot = new();
         renewed.WriteSnapshot(snapshot);
         HardState hardState = new(term, PeerId.None, start);

@@ -98,7 +98,7 @@ public sealed class PeerLoop : IAsyncDisposable
         Database = database;
         DatabaseStart = activated.Loaded.DatabaseStart;
         _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
-        _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
+        _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence) { Clocks = activated.Clocks };
         _storage = new PeerStorageWorker(
             activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed);
         _status = _replica.GetStatus();

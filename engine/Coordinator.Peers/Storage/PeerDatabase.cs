@@ -131,6 +131,10 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>Returns the earlier of this machine's time and the PostgreSQL server's time.</summary>
     internal async Task<DateTimeOffset> ReadEarliestTimeAsync(CancellationToken cancellationToken) => (await ReadClocksAsync(cancellationToken)).Min();
 
+    /// <inheritdoc cref="RecoveryClockReader.ReadAsync"/>
+    internal Task<Contracts.ReportClocks> ReadRecoveryClocksAsync(long recoveryIndex, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => RecoveryClockReader.ReadAsync(connection, recoveryIndex), cancellationToken);
+
     private Task<DateTimeOffset[]> ReadClocksAsync(CancellationToken cancellationToken) => _connections.UseAsync(
         async connection => new[] { await connection.ReadClockAsync(), _connections.Time.GetUtcNow() }, cancellationToken);
 

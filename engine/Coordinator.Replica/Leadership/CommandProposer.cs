@@ -24,9 +24,13 @@ internal sealed class CommandProposer(
     private Proposal[] _proposals = new Proposal[256];
     private long _keepAlivesSinceUs;
     private long _proposedStampUs;
+    private bool _hasReportedClocks;
 
     /// <summary>The target of a leadership transfer that starts after this turn's proposals.</summary>
     private PeerId _transferTo;
+
+    /// <summary>The clocks that the host read after it loaded a recovered state (safety rule 34).</summary>
+    public ReportClocks? Clocks { get; set; }
 
     public bool IsEmpty => _commands.Count + _keepAlives.Count == 0 && peerChanges.IsEmpty && raises.IsEmpty;
 
@@ -67,6 +71,7 @@ internal sealed class CommandProposer(
     public void Restart()
     {
         _proposedStampUs = 0;
+        _hasReportedClocks = false;
         _commands.RemoveAll(ticket => ticket.IsOrdered);
         ordered.Reset();
     }
@@ -138,7 +143,8 @@ internal sealed class CommandProposer(
         // already has a timestamp that is late enough. In both cases, propose keep-alives before commands, because a
         // command's timestamp could expire more sessions.
         bool due = endsSomething && _proposedStampUs < replica.State.NextDueUs;
-        bool hurries = due || (endsSomething && _commands.Count > 0);
+        bool reportsClocks = !_hasReportedClocks && Clocks is not null && replica.State.Holdings.Recovery is not null;
+        bool hurries = due || (endsSomething && (_commands.Count > 0 || reportsClocks));
         CommandTicket[] shared = TakeSharedRenewals();
         RenewLease[] renewed = endsSomething && replica.State.FeatureLevel >= FeatureLevels.LeasesKeptAlive
             ? [.. _commands.Where(ticket => replica.State.Renews(ticket.Command)).Select(ticket => ticket.Command.RenewLease)]
@@ -149,6 +155,9 @@ internal sealed class CommandProposer(
             ProposeKeepAlives(renewed, shared);
             ordered.EndDelay();
         }
+        // The report precedes the commands, so that the first acquire after a start already benefits from it.
+        if (reportsClocks)
+            _hasReportedClocks = TryProposeOwn(new Command { ReportClocks = Clocks });
         if (_commands.Count > 0 && (due || !ordered.CanDelay(_commands)))
             ProposeCommands();
         else if (_commands.Count == 0 && (due || IsStartUnwritten()))
@@ -278,13 +287,15 @@ internal sealed class CommandProposer(
     /// Proposes an entry that only advances log time. This is needed when an expiration is due and no other command
     /// carries a timestamp (safety rule 12).
     /// </summary>
-    private void ProposeAdvanceTime()
+    private void ProposeAdvanceTime() => TryProposeOwn(new Command { AdvanceTime = new AdvanceTime() });
+
+    private bool TryProposeOwn(Command command)
     {
-        long unixMs = replica.State.FeatureLevel >= FeatureLevels.TimesOfDay ? replica.UnixMs : 0;
-        byte[] payload = new Command { AdvanceTime = new AdvanceTime(), UnixMs = unixMs }.ToByteArray();
-        if (replica.Raft.Propose(payload, time.StampUs) != ProposalResult.Appended)
-            return;
+        command.UnixMs = replica.State.FeatureLevel >= FeatureLevels.TimesOfDay ? replica.UnixMs : 0;
+        if (replica.Raft.Propose(command.ToByteArray(), time.StampUs) != ProposalResult.Appended)
+            return false;
         _proposedStampUs = time.StampUs;
         time.Appended(replica.Raft.LastIndex);
+        return true;
     }
 }

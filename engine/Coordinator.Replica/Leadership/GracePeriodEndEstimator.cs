@@ -12,6 +12,7 @@ internal sealed class GracePeriodEndEstimator(ReplicaContext replica, LogTimeTra
     private const long AboutMs = 60_000;
 
     private long _reportedMs;
+    private long _untilUs;
 
     /// <summary>
     /// Returns the Unix time in milliseconds at which the grace period after a restore ends. Returns 0 if there is no
@@ -23,6 +24,8 @@ internal sealed class GracePeriodEndEstimator(ReplicaContext replica, LogTimeTra
         if (untilUs == 0 || !time.IsRunning)
             return _reportedMs = 0;
         long endsMs = replica.UnixMs + Math.Max(0, untilUs - time.StampUs) / 1000;
-        return Math.Abs(endsMs - _reportedMs) < AboutMs ? _reportedMs : (_reportedMs = endsMs);
+        if (untilUs != _untilUs || Math.Abs(endsMs - _reportedMs) >= AboutMs)
+            (_untilUs, _reportedMs) = (untilUs, endsMs);
+        return _reportedMs;
     }
 }

@@ -252,6 +252,9 @@ public sealed partial class CoordinationState
                 return ChangeJob(command, context).ToApplyResult();
             case Command.OperationOneofCase.EndHoldBack:
                 return Recorded(Holdings.EndHoldBack(context), command, new AuditedChange("end-hold-back", ""), context).ToApplyResult();
+            case Command.OperationOneofCase.ReportClocks:
+                Holdings.CreditElapsedTime(command.ReportClocks, context.LogTimeUs);
+                return new ApplyResult(Nothing, 0);
             case Command.OperationOneofCase.ChangePeers:
                 return Reject(ErrorCode.PeerChangeRefused, "Peers can be changed only by a membership entry.");
             case var operation when ConfigCommands.Knows(operation):

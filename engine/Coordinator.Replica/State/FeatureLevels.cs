@@ -125,6 +125,9 @@ public static class FeatureLevels
     /// <summary>The level from which a server can expire the session of a process that has exited.</summary>
     internal const int ExpiryOnExit = 11;
 
+    /// <summary>The level from which a recovery's grace period also passes while the group is stopped.</summary>
+    internal const int GracePeriodCredit = 14;
+
     /// <summary>The level from which a session can have a shorter TTL until its caller collects a grant.</summary>
     internal const int ProvisionalSessions = 13;
 
@@ -213,6 +216,7 @@ public static class FeatureLevels
         Command.OperationOneofCase.PutJob or Command.OperationOneofCase.ChangeJob => Jobs,
         Command.OperationOneofCase.EndHoldBack => HoldBackEnds,
         Command.OperationOneofCase.ExpireSession => ExpiryOnExit,
+        Command.OperationOneofCase.ReportClocks => GracePeriodCredit,
         _ => First,
     };
 

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Recovery;
@@ -55,6 +56,9 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
     {
         if (await GatherAsync(loaded, reading, cancellationToken) is not { } evidence)
             return null;
+        ReportClocks? clocks = RecoveryClockReader.FindRecovery(loaded) is { } recovery
+            ? await database.ReadRecoveryClocksAsync(recovery, cancellationToken)
+            : null;
         (PeerKey key, Guid storageId, StorageWritePositionCache memory) = (loaded.Key, loaded.StorageId, options.Memory!);
         StorageVerdict verdict = StorageVerdictPolicy.Decide(evidence);
         StorageEvidence check = new(memory.Advance(key, storageId, reading.Known)) { IsTrusted = evidence.IsTrusted, IsShared = options.IsShared };
@@ -89,6 +93,7 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         return new ActivatedPeer(loaded, check, reading.Marker)
         {
             IsShared = options.IsShared,
+            Clocks = clocks,
             Committed = write => memory.Remember(key, new StorageMark(storageId, write.Epoch, write.WriteSeq)),
         };
     }

@@ -163,7 +163,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     /// Shortens the time that application instances have to register their restored jobs again. This method is called
     /// when the grace period after a restore ends earlier than <see cref="JobRestorer"/> assumed.
     /// </summary>
-    public void ShortenRegistrationDeadline(long heldBackUntilUs, long nowUs)
+    public void ShortenRegistrationDeadline(long heldBackUntilUs, long newUntilUs)
     {
         long returnUs = EntryApplyContext.After(heldBackUntilUs, ReturnUs);
         foreach (Job job in ByName.All())
@@ -171,7 +171,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             if (job.DueUs != returnUs)
                 continue;
             due.Remove(job);
-            job.DueUs = EntryApplyContext.After(nowUs, ReturnUs);
+            job.DueUs = EntryApplyContext.After(newUntilUs, ReturnUs);
             due.Add(job);
         }
     }

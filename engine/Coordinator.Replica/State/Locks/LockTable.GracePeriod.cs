@@ -18,6 +18,9 @@ internal sealed partial class LockTable
     /// <summary>The log time until which no lease is granted, or 0 if leases have no grace period.</summary>
     public long LeasesHeldBackUntilUs { get; private set; }
 
+    /// <summary>The automatic recovery whose grace period is running, or null if only log time counts.</summary>
+    public RecoveryClockHistory? Recovery { get; set; }
+
     private StoredCommandResult NotGranted =>
         HeldBackUntilUs == 0 ? StoredCommandResult.NotAcquired : StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack);
 
@@ -29,6 +32,22 @@ internal sealed partial class LockTable
         _nextGraceDeadline.DueUs = untilUs == 0 || leasesUntilUs == 0 ? Math.Max(untilUs, leasesUntilUs) : Math.Min(untilUs, leasesUntilUs);
         if (_nextGraceDeadline.DueUs != 0)
             due.Add(_nextGraceDeadline);
+        else
+            Recovery = null;
+    }
+
+    /// <summary>Shortens each deadline to the time that remains according to a report (safety rule 34).</summary>
+    public void CreditElapsedTime(ReportClocks report, long nowUs)
+    {
+        // Log time 0 precedes the first stamp, and a deadline of 0 would not serve the waiters.
+        if (Recovery is not { } recovery || recovery.Index != report.RecoveryIndex || nowUs == 0)
+            return;
+        GracePeriod remaining = recovery.Add(report);
+        long untilUs = Math.Min(HeldBackUntilUs, EntryApplyContext.After(nowUs, remaining.LocksUs));
+        if (untilUs < HeldBackUntilUs)
+            jobs.ShortenRegistrationDeadline(HeldBackUntilUs, untilUs);
+        HoldBack(untilUs, Math.Min(LeasesHeldBackUntilUs, EntryApplyContext.After(nowUs, remaining.LeasesUs)));
+        EndGraceDeadlines(nowUs);
     }
 
     /// <summary>

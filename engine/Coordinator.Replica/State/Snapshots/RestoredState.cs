@@ -34,6 +34,18 @@ public static class RestoredState
     public static CoordinationState WithHistory(CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs) =>
         Create(saved, membership, start, term, GracePeriod.ForAll(holdBackUs), keepsHistory: true);
 
+    /// <summary>Creates the state after an automatic recovery, whose grace period can pass in real time.</summary>
+    internal static CoordinationState Recover(
+        CoordinationState saved, GroupMembership membership, long start, Term term, GracePeriod grace, bool keepsHistory)
+    {
+        CoordinationState state = Create(saved, membership, start, term, grace, keepsHistory);
+        // The period of an operator's restore counts only log time, also if a recovery interrupts it (safety rule 34).
+        bool continuesRestore = saved.Holdings.Recovery is null && GracePeriod.RemainingIn(saved).LongestUs > 0;
+        if (state.FeatureLevel >= FeatureLevels.GracePeriodCredit && !continuesRestore)
+            state.Holdings.Recovery = new RecoveryClockHistory(start, grace);
+        return state;
+    }
+
     internal static CoordinationState Create(
         CoordinationState saved, GroupMembership membership, long start, Term term, GracePeriod grace, bool keepsHistory)
     {

@@ -50,6 +50,11 @@ internal static class SnapshotHeader
             writer.Int64(state.Config.History.Oldest.UnixMs);
         }
         WriteMembership(state.Membership, writer);
+        if (CanHaveRecovery(state))
+        {
+            writer.Flag(state.Holdings.Recovery is not null);
+            state.Holdings.Recovery?.Write(writer);
+        }
     }
 
     /// <summary>Reads the header and returns an empty state at the snapshot's position.</summary>
@@ -90,6 +95,8 @@ internal static class SnapshotHeader
             var state = new CoordinationState(settings, membership, origin);
             reader.Require(state.Membership.Equals(membership), "the membership is not in canonical form.");
             state.Holdings.HoldBack(heldBackUntilUs, leasesUntilUs);
+            if (CanHaveRecovery(state) && reader.Flag("whether the grace period follows an automatic recovery"))
+                state.Holdings.Recovery = RecoveryClockHistory.Read(reader);
             state.Config.History.Restore(oldest);
             return state;
         }
@@ -108,6 +115,9 @@ internal static class SnapshotHeader
         reader.Require(level >= FeatureLevels.First, $"{level} is not a valid feature level.");
         return level;
     }
+
+    private static bool CanHaveRecovery(CoordinationState state) =>
+        state.FeatureLevel >= FeatureLevels.GracePeriodCredit && GracePeriod.RemainingIn(state).LongestUs > 0;
 
     private static long ReadGraceDeadline(SnapshotReader reader, long logTimeUs)
     {

@@ -127,6 +127,9 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
         CoordinationState state = await StoredStateReader.ReadAsync(_database, cancellationToken);
         if (state.Membership.ClusterId != Guid.Empty && (!hasInstanceTables || await ServerPresenceLock.IsHeldAsync(connection, cancellationToken)))
             objection = "The database belongs to a standalone server. Connect to that server with --endpoint.";
+        // Show the grace period that an instance on this machine would find. Only this copy of the state changes.
+        if (state.Holdings.Recovery is { } recovery)
+            state.Holdings.CreditElapsedTime(await RecoveryClockReader.ReadAsync(connection, recovery.Index), state.LogTimeUs);
         _offlineOptions = secrets.OptionsFor(state);
         string caveat = (secrets.Keys.Count > 0, _offlineOptions.Offline!.IsKeyInUse) switch
         {
