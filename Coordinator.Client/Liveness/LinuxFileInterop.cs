@@ -43,10 +43,6 @@ internal static class LinuxFileInterop
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     public static extern uint GetUser();
 
-    [DllImport("libc", EntryPoint = "mkdir", BestFitMapping = false)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    public static extern int CreateDirectory([MarshalAs(UnmanagedType.LPUTF8Str)] string path, UnixFileMode mode);
-
     [DllImport("libc", EntryPoint = "open", BestFitMapping = false)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     public static extern int Open([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, UnixFileMode mode);

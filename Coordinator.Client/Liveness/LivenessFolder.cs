@@ -2,28 +2,45 @@ namespace Coordinator.Client.Liveness;
 
 /// <summary>The directory of one user's <see cref="LivenessFile"/> objects. This type is thread-safe.</summary>
 /// <remarks>
-/// Invariant: the directory is used only if no other user can access it, because file names contain session nonces. It
-/// must also be on tmpfs, because other file systems do not always show a lock to every process that can see the file.
+/// Invariant: the directory is used only if no other user can access it, because file names contain session nonces.
 /// </remarks>
-internal sealed class LivenessFolder(string path)
+internal abstract class LivenessFolder(string path)
 {
-    /// <summary>The age until which a file is kept for a server that has not started yet.</summary>
+    /// <summary>The number of the newest files that are kept at any age, for an application's next start.</summary>
+    internal const int KeptFiles = 100;
+
+    protected const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+
+    /// <summary>The age until which any file is kept for a server that has not started yet.</summary>
     private static readonly TimeSpan Retention = TimeSpan.FromMinutes(10);
 
     private int _isCleaned;
 
-    /// <summary>The directory that the processes of a machine or pod share, or null on other platforms.</summary>
-    public static LivenessFolder? Shared { get; } = LinuxFileInterop.IsSupported ? new($"/dev/shm/coordinator-{LinuxFileInterop.GetUser()}") : null;
+    /// <summary>The directory that the processes of a machine or pod share, or null if exits are undetected.</summary>
+    public static LivenessFolder? Shared { get; internal set; } =
+        LinuxFileInterop.IsSupported ? new LinuxLivenessFolder($"/dev/shm/coordinator-{LinuxFileInterop.GetUser()}") : null;
 
     public string Path => path;
 
-    private bool IsUsable => LinuxFileInterop.StatusOf(path) is { } status && status.IsPrivate(LinuxFileInterop.Directory) && LinuxFileInterop.IsInMemory(path);
+    protected abstract bool IsUsable { get; }
+
+    /// <summary>Makes this process detect exits on every platform.</summary>
+    public static void EnableForDevelopment() => Shared ??= PortableLivenessFolder.ForUser();
+
+    public static bool IsFileError(Exception e) => e is IOException or UnauthorizedAccessException;
 
     /// <summary>Creates the directory if it is missing, and returns whether it can be used.</summary>
     public bool TryPrepare()
     {
-        _ = LinuxFileInterop.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        return IsUsable;
+        try
+        {
+            _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OwnerOnly);
+            return IsUsable;
+        }
+        catch (Exception e) when (IsFileError(e))
+        {
+            return false;
+        }
     }
 
     /// <summary>Creates a file, or returns null if that fails. The first call deletes stale files.</summary>
@@ -34,38 +51,56 @@ internal sealed class LivenessFolder(string path)
             return null;
         if (Interlocked.Exchange(ref _isCleaned, 1) == 0)
             DeleteStale();
-        return LivenessFile.TryCreate(PathOf(name));
+        return TryCreateFile(PathOf(name));
     }
 
-    /// <inheritdoc cref="LivenessFile.ProvesExit"/>
-    public bool ProvesExit(string name) => IsUsable && LivenessFile.ProvesExit(PathOf(name));
+    /// <summary>Returns whether a file proves that the process that created it has exited.</summary>
+    public bool ProvesExit(string name) => IsUsable && FileProvesExit(PathOf(name));
 
     /// <summary>Returns the names of the files that have the given prefix and prove an exit.</summary>
-    public IEnumerable<string> FindExited(string prefix) =>
-        Find($"{prefix}*", file => LivenessFile.ProvesExit(file.FullName));
+    public IEnumerable<string> FindExited(string prefix) => [.. Find($"{prefix}*").Select(file => file.Name).Where(name => FileProvesExit(PathOf(name)))];
 
     /// <summary>Deletes a file if possible. Deleting a file is always safe, because it only removes a proof.</summary>
-    public void Delete(string name) => _ = LinuxFileInterop.Delete(PathOf(name));
+    public void Delete(string name)
+    {
+        try
+        {
+            File.Delete(PathOf(name));
+        }
+        catch (Exception e) when (IsFileError(e))
+        {
+            // A later process deletes the file.
+        }
+    }
+
+    protected abstract LivenessFile? TryCreateFile(string file);
+
+    protected abstract bool FileProvesExit(string file);
+
+    protected virtual bool IsUnlocked(string file) => FileProvesExit(file);
 
     private void DeleteStale()
     {
         DateTime limit = DateTime.UtcNow - Retention;
-        foreach (string name in Find("*", file => file.LastWriteTimeUtc < limit && (file.Length == 0 || LivenessFile.ProvesExit(file.FullName))))
-            Delete(name);
+        foreach (FileInfo file in Find("*").OrderByDescending(file => file.LastWriteTimeUtc).Skip(KeptFiles))
+        {
+            if (file.LastWriteTimeUtc < limit && (file.Length == 0 || IsUnlocked(PathOf(file.Name))))
+                Delete(file.Name);
+        }
     }
 
-    private string[] Find(string pattern, Func<FileInfo, bool> isWanted)
+    private FileInfo[] Find(string pattern)
     {
         try
         {
-            return IsUsable ? [.. new DirectoryInfo(path).EnumerateFiles(pattern).Where(file => file.Exists && isWanted(file)).Select(file => file.Name)] : [];
+            return IsUsable ? [.. new DirectoryInfo(path).EnumerateFiles(pattern).Where(file => file.Exists)] : [];
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (IsFileError(e))
         {
             // The directory was just removed or changed. Sessions then expire after their TTL.
             return [];
         }
     }
 
-    private string PathOf(string name) => $"{path}/{name}";
+    private string PathOf(string name) => System.IO.Path.Combine(path, name);
 }

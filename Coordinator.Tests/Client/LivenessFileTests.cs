@@ -5,14 +5,18 @@ namespace Coordinator.Tests.Client;
 
 /// <summary>Tests that a liveness file proves an exit, and that nothing else does.</summary>
 [SupportedOSPlatform("linux")]
-public sealed class LivenessFileTests : IDisposable
+public abstract class LivenessFileTests : IDisposable
 {
-    private readonly LivenessFolder _folder = new($"/dev/shm/liveness-{Guid.NewGuid():N}");
+    private readonly Func<string, LivenessFolder> _open;
+    private readonly LivenessFolder _folder;
+
+    private LivenessFileTests(Func<string, LivenessFolder> open) => (_open, _folder) = (open, open($"/dev/shm/liveness-{Guid.NewGuid():N}"));
 
     public void Dispose()
     {
         if (Directory.Exists(_folder.Path))
             Directory.Delete(_folder.Path, recursive: true);
+        GC.SuppressFinalize(this);
     }
 
     [LivenessFact]
@@ -35,7 +39,8 @@ public sealed class LivenessFileTests : IDisposable
         using (_folder.TryCreate("a"))
             File.Move(PathOf("a"), PathOf("moved"));
 
-        Assert.False(_folder.ProvesExit("moved"));
+        File.Move(PathOf("moved"), PathOf("a"));
+        Assert.False(_folder.ProvesExit("a"));
     }
 
     [LivenessFact]
@@ -66,21 +71,48 @@ public sealed class LivenessFileTests : IDisposable
         Assert.True(_folder.TryPrepare());
         Directory.CreateSymbolicLink(PathOf("link"), _folder.Path);
 
-        Assert.Null(new LivenessFolder(PathOf("link")).TryCreate("a"));
+        Assert.Null(_open(PathOf("link")).TryCreate("a"));
     }
 
     [LivenessFact]
-    public async Task A_new_process_deletes_the_old_files_of_exited_processes()
+    public async Task A_file_with_another_identity_proves_nothing()
+    {
+        await AbandonAsync("a");
+        byte[] content = await File.ReadAllBytesAsync(PathOf("a"));
+        content[0]++;
+
+        await File.WriteAllBytesAsync(PathOf("a"), content);
+
+        Assert.False(_folder.ProvesExit("a"));
+    }
+
+    [LivenessFact]
+    public async Task The_proof_of_a_long_session_survives_the_next_start()
+    {
+        await AbandonAsync("old");
+        File.SetLastWriteTimeUtc(PathOf("old"), DateTime.UtcNow.AddDays(-1));
+
+        using LivenessFile next = _open(_folder.Path).TryCreate("next")!;
+
+        Assert.True(File.Exists(PathOf("old")));
+    }
+
+    [LivenessFact]
+    public async Task A_new_process_deletes_the_old_files_of_exited_processes_from_a_full_directory()
     {
         using LivenessFile alive = _folder.TryCreate("alive")!;
         await AbandonAsync("old");
         await AbandonAsync("recent");
+        for (int i = 0; i < LivenessFolder.KeptFiles; i++)
+            await File.WriteAllBytesAsync(PathOf($"{i}"), []);
         File.SetLastWriteTimeUtc(PathOf("alive"), DateTime.UtcNow.AddDays(-1));
         File.SetLastWriteTimeUtc(PathOf("old"), DateTime.UtcNow.AddDays(-1));
 
-        using LivenessFile next = new LivenessFolder(_folder.Path).TryCreate("next")!;
+        using LivenessFile next = _open(_folder.Path).TryCreate("next")!;
 
-        Assert.Equal(["alive", "next", "recent"], Directory.GetFiles(_folder.Path).Select(Path.GetFileName).Order(StringComparer.Ordinal));
+        Assert.Equal(
+            ["alive", "next", "recent"],
+            Directory.GetFiles(_folder.Path).Select(Path.GetFileName).Order(StringComparer.Ordinal).Skip(LivenessFolder.KeptFiles));
     }
 
     private string PathOf(string name) => Path.Combine(_folder.Path, name);
@@ -93,4 +125,8 @@ public sealed class LivenessFileTests : IDisposable
         while (!_folder.ProvesExit(name))
             await Task.Delay(10, timeout.Token);
     }
+
+    public sealed class Linux() : LivenessFileTests(path => new LinuxLivenessFolder(path));
+
+    public sealed class Portable() : LivenessFileTests(path => new PortableLivenessFolder(path));
 }

@@ -39,6 +39,12 @@ internal static class PackagePrograms
             case (JobAvailabilityTests.Program, [var connectionString, var folder, var connections]):
                 JobAvailabilityTests.RunUntilStoppedAsync(connectionString, folder, connections).GetAwaiter().GetResult();
                 return true;
+            case (Integrations.DevelopmentExitTests.Program, [var connectionString, var folder, var environment]):
+                Integrations.DevelopmentExitTests.HoldLockAsync(connectionString, folder, environment).GetAwaiter().GetResult();
+                return true;
+            case (Integrations.DevelopmentExitTests.Program, [var folder, var hasFileLocks]):
+                Integrations.DevelopmentExitTests.ProbeFolder(folder, bool.Parse(hasFileLocks));
+                return true;
             case ("return", [var connectionString, var folder]):
                 AbandoningHolder.ReturnFromMainAsync(connectionString, folder).GetAwaiter().GetResult();
                 return true;

@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Client.Liveness;
 using Coordinator.Hosting;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Orleans;
@@ -19,6 +20,8 @@ internal static class InApplicationRegistration
     {
         if (services.Any(service => service.ServiceType == typeof(InstanceAvailabilityTracker)))
             throw new InvalidOperationException("UseCoordinator or AddCoordinator has already been called. An application can join only one cluster.");
+        if (settings.IsDevelopment)
+            LivenessFolder.EnableForDevelopment();
         if (configuration is IConfigurationBuilder sources)
             settings.Service.AddTo(sources);
         services.AddSingleton(settings);

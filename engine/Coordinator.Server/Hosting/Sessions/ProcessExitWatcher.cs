@@ -6,7 +6,7 @@ namespace Coordinator.Server.Sessions;
 
 /// <summary>
 /// Signals that a process with a file in <see cref="LivenessFolder.Shared"/> might have exited. The signal is a hint,
-/// and only the file is proof. One thread per process blocks on inotify, so waiting uses no CPU time.
+/// and only the file is proof. On Linux, one thread per process blocks on inotify, so waiting uses no CPU time.
 /// </summary>
 internal static class ProcessExitWatcher
 {
@@ -17,6 +17,7 @@ internal static class ProcessExitWatcher
     private const int MaxChecks = 500;
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
     private static readonly Lock Gate = new();
     private static TaskCompletionSource _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private static bool _isWatching;
@@ -27,6 +28,9 @@ internal static class ProcessExitWatcher
     /// </summary>
     public static Task NextAsync()
     {
+        // Other platforms do not report that a file was closed.
+        if (LivenessFolder.Shared is PortableLivenessFolder)
+            return Task.Delay(PollInterval);
         lock (Gate)
         {
             _isWatching = _isWatching || TryStart();
@@ -36,7 +40,7 @@ internal static class ProcessExitWatcher
 
     private static bool TryStart()
     {
-        if (LivenessFolder.Shared is not { } folder || CreateInstance(LinuxFileInterop.CloseOnExec) is not (>= 0 and var instance))
+        if (LivenessFolder.Shared is not LinuxLivenessFolder folder || CreateInstance(LinuxFileInterop.CloseOnExec) is not (>= 0 and var instance))
             return false;
         if (!TryWatch(instance, folder))
         {
