@@ -112,8 +112,8 @@ internal static partial class StorageLogMessages
     public static partial void WritesBlocked(ILogger log, string database, string reason);
 
     [LoggerMessage(3081, LogLevel.Warning, "Npgsql {Version} sent a cancel request that Coordinator could not prevent. Stored data is safe, "
-        + "but a database failover can take longer. Update the Coordinator packages, or use an earlier version of Npgsql")]
-    public static partial void CancelRequestSent(ILogger log, Version? version);
+        + "but a database failover can take longer. Update the Coordinator packages, or use Npgsql {NewestTested}, the newest tested version")]
+    public static partial void CancelRequestSent(ILogger log, string version, string newestTested);
 
     [LoggerMessage(3082, LogLevel.Warning,
         "The connection string now names {Configured}. Coordinator keeps using {Current} and its current user until you restart the application")]

@@ -53,7 +53,6 @@ internal sealed class DataSourceLogin(NpgsqlDataSource source) : DatabaseLogin
             ? (T?)property.GetValue(owner)
             : throw Missing(name);
 
-    private static DatabaseRefusedException Missing(string member) => new(
-        $"Coordinator cannot read the credentials of an NpgsqlDataSource, because Npgsql {typeof(NpgsqlDataSource).Assembly.GetName().Version} "
-        + $"has no member {member}. Pass a connection string instead, or update the Coordinator packages.");
+    private static DatabaseRefusedException Missing(string member) =>
+        NpgsqlVersions.Unsupported($"read the member {member} of an NpgsqlDataSource", "You can also pass a connection string instead.");
 }

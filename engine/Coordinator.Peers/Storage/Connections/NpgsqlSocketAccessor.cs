@@ -74,9 +74,7 @@ internal static class NpgsqlSocketAccessor
 
     private static object? ConnectorOf(NpgsqlConnection connection) => ConnectorField is not null
         ? ConnectorField.GetValue(connection)
-        : throw new DatabaseRefusedException(
-            $"Coordinator cannot enforce timeouts with Npgsql {typeof(NpgsqlConnection).Assembly.GetName().Version}. "
-            + "Update the Coordinator packages, or use an earlier version of Npgsql.");
+        : throw NpgsqlVersions.Unsupported("enforce timeouts");
 
     private static FieldInfo? SocketFieldOf(Type? owner) => OnlyField(owner, type => type == typeof(Socket));
 

@@ -53,5 +53,8 @@ internal sealed record PostgresServerState(long StartedAt, bool IsDirect, bool D
         """;
 
     private static PostgresServerState Of(NpgsqlDataReader row) =>
-        new(row.GetInt64(0), row.GetBoolean(1), row.GetBoolean(2), row.GetBoolean(3), row.GetBoolean(4), row.GetBoolean(5)) { IsReadCommitted = row.GetBoolean(6) };
+        new(row.GetInt64(0), row.GetBoolean(1), row.GetBoolean(2), row.GetBoolean(3), row.GetBoolean(4), row.GetBoolean(5))
+        {
+            IsReadCommitted = row.GetBoolean(6),
+        };
 }

@@ -141,7 +141,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         if (_connections.Route.HasSentCancelRequest && !_hasWarnedOfCancel)
         {
             _hasWarnedOfCancel = true;
-            StorageLogMessages.CancelRequestSent(_log, typeof(NpgsqlConnection).Assembly.GetName().Version);
+            StorageLogMessages.CancelRequestSent(_log, NpgsqlVersions.Loaded, NpgsqlVersions.NewestTested);
         }
 
         if (_options.AllowFsyncOff && !settings.IsCrashSafe && !_hasWarnedOfFsync)
