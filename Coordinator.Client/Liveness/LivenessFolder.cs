@@ -58,7 +58,7 @@ internal abstract class LivenessFolder(string path)
     public bool ProvesExit(string name) => IsUsable && FileProvesExit(PathOf(name));
 
     /// <summary>Returns the names of the files that have the given prefix and prove an exit.</summary>
-    public IEnumerable<string> FindExited(string prefix) => [.. Find($"{prefix}*").Select(file => file.Name).Where(name => FileProvesExit(PathOf(name)))];
+    public IEnumerable<string> FindExited(string prefix) => [.. Find(prefix).Select(file => file.Name).Where(name => FileProvesExit(PathOf(name)))];
 
     /// <summary>Deletes a file if possible. Deleting a file is always safe, because it only removes a proof.</summary>
     public void Delete(string name)
@@ -82,18 +82,21 @@ internal abstract class LivenessFolder(string path)
     private void DeleteStale()
     {
         DateTime limit = DateTime.UtcNow - Retention;
-        foreach (FileInfo file in Find("*").OrderByDescending(file => file.LastWriteTimeUtc).Skip(KeptFiles))
+        foreach (FileInfo file in Find(prefix: "").OrderByDescending(file => file.LastWriteTimeUtc).Skip(KeptFiles))
         {
             if (file.LastWriteTimeUtc < limit && (file.Length == 0 || IsUnlocked(PathOf(file.Name))))
                 Delete(file.Name);
         }
     }
 
-    private FileInfo[] Find(string pattern)
+    private FileInfo[] Find(string prefix)
     {
         try
         {
-            return IsUsable ? [.. new DirectoryInfo(path).EnumerateFiles(pattern).Where(file => file.Exists)] : [];
+            // A search pattern that ends in ".*" has a special meaning on Windows.
+            return IsUsable
+                ? [.. new DirectoryInfo(path).EnumerateFiles().Where(file => file.Name.StartsWith(prefix, StringComparison.Ordinal) && file.Exists)]
+                : [];
         }
         catch (Exception e) when (IsFileError(e))
         {
