@@ -203,15 +203,17 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
         }
     }
 
-    [Fact]
-    public async Task Concurrent_and_repeated_installations_succeed_and_keep_the_recorded_tokens()
+    [Theory]
+    [InlineData("read committed")]
+    [InlineData("serializable")]
+    public async Task Concurrent_and_repeated_installations_succeed_and_keep_the_recorded_tokens(string isolation)
     {
         await ExecuteAsync("DROP SCHEMA coordinator CASCADE");
         NpgsqlConnection[] starting = await Task.WhenAll(Enumerable.Range(0, 12).Select(_ => Source.OpenConnectionAsync().AsTask()));
         // Each connection looks up the table first, and caches that it does not exist.
         foreach (NpgsqlConnection one in starting)
         {
-            await using NpgsqlCommand look = new("SELECT to_regclass('coordinator.fence') IS NULL", one);
+            await using NpgsqlCommand look = new($"SET default_transaction_isolation = '{isolation}'; SELECT to_regclass('coordinator.fence') IS NULL", one);
             Assert.Equal(true, await look.ExecuteScalarAsync());
         }
         await Task.WhenAll(starting.Select(one => Task.Run(async () =>

@@ -19,10 +19,15 @@ BEGIN
         CREATE SCHEMA coordinator;
     END IF;
     IF is_new THEN
-        CREATE TABLE coordinator.fence (
-            resource text COLLATE "C" PRIMARY KEY,
-            floor bigint NOT NULL
-        ) WITH (fillfactor = 50);
+        BEGIN
+            CREATE TABLE coordinator.fence (
+                resource text COLLATE "C" PRIMARY KEY,
+                floor bigint NOT NULL
+            ) WITH (fillfactor = 50);
+        EXCEPTION WHEN duplicate_table THEN
+            -- Above READ COMMITTED, the snapshot is older than the lock, and hides the previous installer's work.
+            RETURN;
+        END;
     END IF;
 
     CREATE OR REPLACE FUNCTION coordinator.assert_fence(resource text, token bigint, floor bigint) RETURNS void
