@@ -61,7 +61,7 @@ public sealed class ChangedNpgsqlDefaultsTests(PostgresServer server) : InApplic
                 await connection.AssertFenceAsync(held, transaction);
                 await Assert.ThrowsAsync<FenceRefusedException>(() => connection.AssertFenceAsync(held.Name, 1, 1, transaction));
             }
-            Assert.Equal(0, await CommandLineApplication.RunAsync(["set", "color", "blue", "--database", connectionString]));
+            Assert.Equal(0, await CommandLineApplication.RunAsync(["config", "put", "color", "blue", "--database", connectionString]));
             Assert.Equal(1, (await StoredStateReader.ReadAsync(InstanceDatabase.Of(new() { ConnectionString = connectionString }), default)).KeyCount);
             if (connections == nameof(InstanceConnections.Direct))
                 await AssertOrleansReadsUtcAsync(connectionString, connection);

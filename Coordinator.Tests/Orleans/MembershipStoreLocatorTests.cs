@@ -216,8 +216,8 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
         running.Start();
         int port = ((IPEndPoint)running.LocalEndpoint).Port;
         (MembershipStoreLocator store, _) = await JoinAsync(port);
-        await store.Find("b")!.ExecuteAsync(
-            $"CREATE SCHEMA coordinator; CREATE TABLE coordinator.peer (owner) AS VALUES (''), ('old {Address(port).ToParsableString()}')");
+        await store.Find("b")!.ExecuteAsync("CREATE SCHEMA coordinator");
+        await store.Find("b")!.ExecuteAsync($"CREATE TABLE coordinator.peer (owner) AS VALUES (''), ('old {Address(port).ToParsableString()}')");
         await JoinAsync(2);
         await using MembershipStoreLocator changed = new(_databases["c"], _databases, Cluster) { UnlistedServerTimeout = TimeSpan.Zero };
 

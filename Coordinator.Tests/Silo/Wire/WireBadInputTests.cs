@@ -42,6 +42,7 @@ public sealed class WireBadInputTests : IAsyncLifetime
         new() { SessionId = 7, PutJob = new PutJob { Name = "a" } },
         new() { ChangeJob = new ChangeJob { Name = "a" } },
         new() { SessionId = 7, EndHoldBack = new EndHoldBack() },
+        new() { ReportClocks = new ReportClocks() },
         new() { ExpireSession = new ExpireSession { Nonce = ByteString.CopyFrom(new byte[CommandRules.NonceBytes]) } },
     ];
 
