@@ -72,7 +72,7 @@ internal static class DataLossRecovery
         {
             Peers = [.. state.Membership.Peers.Select(peer => peer with { StorageId = storageIds.GetValueOrDefault(peer.Id, peer.StorageId) })],
         };
-        CoordinationState renewed = RestoredState.Create(state, membership, start, term, GraceOf(state, loaded.Entries, isUpgrade), keepsHistory: isUpgrade);
+        CoordinationState renewed = RestoredState.Recover(state, membership, start, term, GraceOf(state, loaded.Entries, isUpgrade), keepsHistory: isUpgrade);
         ReadOnlyMemory<byte> snapshot = renewed.Freeze().Serialize();
         HardState hardState = new(term, PeerId.None, start);
         NewPeer[] stored = [.. peers.Select(peer => new NewPeer(peer.Key, storageIds[peer.Key.Peer], hardState, start, term, snapshot))];

@@ -99,7 +99,7 @@ public sealed class PeerLoop : IAsyncDisposable
         Memory = options.Memory;
         DatabaseStart = activated.Loaded.DatabaseStart;
         _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
-        _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
+        _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence) { Clocks = activated.Clocks };
         SnapshotLoadLimiter.OfProcess.Release(Key);
         _storage = new PeerStorageWorker(
             activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed);

@@ -131,14 +131,12 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>Returns the earlier of this machine's time and the PostgreSQL server's time.</summary>
     internal async Task<DateTimeOffset> ReadEarliestTimeAsync(CancellationToken cancellationToken) => (await ReadClocksAsync(cancellationToken)).Min();
 
+    /// <inheritdoc cref="RecoveryClockReader.ReadAsync"/>
+    internal Task<Contracts.ReportClocks> ReadRecoveryClocksAsync(long recoveryIndex, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => RecoveryClockReader.ReadAsync(connection, recoveryIndex), cancellationToken);
+
     private Task<DateTimeOffset[]> ReadClocksAsync(CancellationToken cancellationToken) => _connections.UseAsync(
-        async connection =>
-        {
-            await using var command = new NpgsqlCommand("SELECT clock_timestamp()", connection);
-            DateTimeOffset reported = (DateTime)(await command.ExecuteScalarAsync())!, own = _connections.Time.GetUtcNow();
-            return new[] { reported, own };
-        },
-        cancellationToken);
+        async connection => new[] { await connection.ReadClockAsync(), _connections.Time.GetUtcNow() }, cancellationToken);
 
     /// <summary>
     /// Returns the description of the restored snapshots that was passed to <see cref="BootstrapAsync"/>, or

@@ -142,7 +142,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         if (_connections.Route.HasSentCancelRequest && !_hasWarnedOfCancel)
         {
             _hasWarnedOfCancel = true;
-            StorageLogMessages.CancelRequestSent(_log, typeof(NpgsqlConnection).Assembly.GetName().Version);
+            StorageLogMessages.CancelRequestSent(_log, NpgsqlVersions.Loaded, NpgsqlVersions.NewestTested);
         }
 
         if (_options.AllowFsyncOff && !settings.IsCrashSafe && !_hasWarnedOfFsync)
@@ -190,9 +190,8 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
 
     private async Task<TimeSpan> ReadClockOffsetAsync(NpgsqlConnection connection)
     {
-        await using var command = new NpgsqlCommand("SELECT clock_timestamp()", connection);
         DateTimeOffset asked = _connections.Time.GetUtcNow();
-        var reported = (DateTime)(await command.ExecuteScalarAsync())!;
+        DateTimeOffset reported = await connection.ReadClockAsync();
         return ClockOffset.AtLeast(asked, reported, _connections.Time.GetUtcNow());
     }
 
