@@ -54,7 +54,7 @@ internal sealed class PeerStorage(
             if (locations.Find(key) is not null)
                 break;
             if (isEverywhere)
-                throw new GroupStartException($"Peer {key} was not found in any database.");
+                throw new GroupStartException($"Store {key} was not found in any database.");
             await Task.Delay(SearchInterval, time, cancellationToken);
         }
         return await databases.OpenAsync(locations.Find(key)!, cancellationToken);

@@ -92,7 +92,7 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Forw
         }
         catch (OperationCanceledException) when (_moving.IsCancellationRequested)
         {
-            return ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "The peer moved to another server while the request was pending.").ToByteArray();
+            return ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "Another instance took over while the request was pending.").ToByteArray();
         }
     }
 
@@ -104,7 +104,7 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Forw
     public Task EnsureRunningAsync()
     {
         if (_group!.FindHosted(Peer.Key.Peer) != Peer)
-            GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The peer has stopped."));
+            GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The instance has closed its store."));
         return Task.CompletedTask;
     }
 

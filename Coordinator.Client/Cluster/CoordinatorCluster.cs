@@ -156,7 +156,11 @@ public class CoordinatorCluster
         }
     }
 
-    private async Task<ClusterAnswer> RequestAsync(ClusterRequest request, CancellationToken cancellationToken)
+    /// <summary>Runs a query that has no public method.</summary>
+    internal Task<QueryAnswer> QueryAsync(int group, Query query, CancellationToken cancellationToken) =>
+        _groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken);
+
+    internal async Task<ClusterAnswer> RequestAsync(ClusterRequest request, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(request.Group, "group");
         CallResult completion =
@@ -164,7 +168,7 @@ public class CoordinatorCluster
         ClusterAnswer response = ((CallResult.Administered)completion).Response;
         return response.Error == ErrorCode.Ok
             ? response
-            : throw new CoordinatorException(response.Error, $"{response.Error}. {response.Message}".TrimEnd());
+            : throw new CoordinatorException(response.Error, CoordinatorExceptionFactory.Describe(response.Error, response.Message));
     }
 
     private static GroupInfo ToInfo(GroupDescription? group) => new()

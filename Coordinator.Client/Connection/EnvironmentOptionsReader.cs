@@ -18,5 +18,5 @@ internal static class EnvironmentOptionsReader
         CertificateAuthority = Variable(AuthorityVariable),
     };
 
-    private static string? Variable(string name) => Environment.GetEnvironmentVariable(name)?.Trim() is { Length: > 0 } value ? value : null;
+    public static string? Variable(string name) => Environment.GetEnvironmentVariable(name)?.Trim() is { Length: > 0 } value ? value : null;
 }

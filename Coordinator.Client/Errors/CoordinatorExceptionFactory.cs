@@ -9,7 +9,7 @@ internal static class CoordinatorExceptionFactory
     /// <param name="message">The server's message, or an empty string to use the standard text of the code.</param>
     public static CoordinatorException Of(ErrorCode code, string message, long compactedRevision = 0, ExceededQuota? quota = null)
     {
-        string text = $"{code}. {(message.Length == 0 ? ErrorText.Of(code) : message)}";
+        string text = Describe(code, message.Length == 0 ? ErrorText.Of(code) : message);
         return code switch
         {
             ErrorCode.Compacted => new RevisionCompactedException(compactedRevision, text),
@@ -19,4 +19,11 @@ internal static class CoordinatorExceptionFactory
             _ => new CoordinatorException(code, text),
         };
     }
+
+    /// <summary>
+    /// Prefixes a message with its error code. The name of <see cref="ErrorCode.NoQuorum"/> is omitted, because the
+    /// code also reports the outage of an application's only database.
+    /// </summary>
+    public static string Describe(ErrorCode code, string message) =>
+        code != ErrorCode.NoQuorum ? $"{code}. {message}".TrimEnd() : message.Length > 0 ? message : ErrorText.Of(code);
 }

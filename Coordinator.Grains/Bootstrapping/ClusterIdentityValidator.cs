@@ -37,19 +37,19 @@ internal sealed class ClusterIdentityValidator(
             if (_seen == running)
             {
                 throw new GroupStartException(
-                    $"Silo {runs.Silo} runs cluster {running}, but this silo's database is empty. All silos must use the same database. "
+                    $"Instance {runs.Silo} runs cluster {running}, but this instance's database is empty. All instances must use the same database. "
                     + $"Correct the connection string.");
             }
             _seen = running;
             return false;
         }
         if (others.FirstOrDefault(other => !other.Responses) is { Silo: { } unresponsive })
-            return Wait($"The database is empty, and silo {unresponsive}, which may already run the cluster, is not responding.");
+            return Wait($"The database is empty, and instance {unresponsive}, which may already run the cluster, is not responding.");
         // Wait for silos with lower addresses. Otherwise, silos that start together with separate empty databases would
         // each bootstrap a cluster.
         _startedAt ??= time.GetTimestamp();
         if (others.FirstOrDefault(other => other.IsBefore) is { Silo: { } first } && time.GetElapsedTime(_startedAt.Value) < MaxTurn)
-            return Wait($"Waiting for silo {first} to bootstrap the cluster.");
+            return Wait($"Waiting for instance {first} to bootstrap the cluster.");
         notice.Report(null);
         return true;
     }
@@ -65,9 +65,9 @@ internal sealed class ClusterIdentityValidator(
             if (other.ClusterId is { } running && running != own)
             {
                 throw new GroupStartException(
-                    $"Silo {other.Silo} runs cluster {running}, but this silo's database contains cluster {own}. "
-                    + $"All silos must use the same database. Correct the connection string of the misconfigured silo. "
-                    + $"If the other cluster is obsolete, stop its silos first.");
+                    $"Instance {other.Silo} runs cluster {running}, but this instance's database contains cluster {own}. "
+                    + $"All instances must use the same database. Correct the connection string of the misconfigured instance. "
+                    + $"If the other cluster is obsolete, stop its instances first.");
             }
         }
         Accept();

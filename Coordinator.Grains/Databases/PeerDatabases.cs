@@ -161,7 +161,7 @@ internal sealed class PeerDatabases(
             catch (Exception e) when (IsWaitedFor(e))
             {
                 if (e.Message != logged)
-                    OrleansLog.DatabaseWaits(log, location, logged = e.Message);
+                    OrleansLog.DatabaseWaits(log, location.Length > 0 ? location : DatabaseOutageTracker.NameOf(opened.ConnectionString), logged = e.Message);
             }
             await Task.Delay(backoff.NextDelay(), time, _stopping.Token);
         }

@@ -129,11 +129,11 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
         string database = TitleOf(member.Silo);
         return _gone.TryGetValue(new PeerId(member.PeerId), out (long At, bool IsGone) known) && known.IsGone
             ? UnreportedPeerStatus.Lost(_locations.IsShared
-                ? $"{database} no longer contains the peer. The peer is being replaced."
+                ? $"{database} no longer contains the store, which is being replaced."
                 : $"{database} no longer contains the peer. Replace the peer.")
             : UnreportedPeerStatus.Unknown(_storage.DatabaseAt(member.Silo) is null
                 ? $"{database} is unreachable or corrupt."
-                : "No silo is currently running the peer.");
+                : "No instance has taken over yet.");
     }
 
     public async Task ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken)

@@ -13,13 +13,13 @@ internal static partial class OrleansLog
     public static ILogger For<T>(IServiceProvider services) =>
         services.GetRequiredService<ILoggerFactory>().CreateLogger($"Coordinator.Grains.Orleans.{typeof(T).Name}");
 
-    [LoggerMessage(3100, LogLevel.Warning, "Peer database {Place} is unavailable: {Problem}")]
+    [LoggerMessage(3100, LogLevel.Warning, "Database {Place} is unavailable: {Problem}")]
     public static partial void DatabaseWaits(ILogger log, string place, string problem);
 
     [LoggerMessage(3101, LogLevel.Warning, "The cluster has not been found or bootstrapped yet: {Why}")]
     public static partial void FoundingWaits(ILogger log, string why);
 
-    [LoggerMessage(3160, LogLevel.Warning, "This silo activates no peers. {Why}")]
+    [LoggerMessage(3160, LogLevel.Warning, "This instance cannot become the primary. {Why}")]
     public static partial void DatabaseHasOtherOwner(ILogger log, string why);
 
     [LoggerMessage(3161, LogLevel.Information, "This Orleans cluster now runs Coordinator, because the previous cluster has stopped")]
@@ -36,10 +36,10 @@ internal static partial class OrleansLog
         + "Those peers cannot restart from an empty database")]
     public static partial void PlaceIsLost(ILogger log, string place);
 
-    [LoggerMessage(3103, LogLevel.Error, "Failed to activate peer {Peer} on this silo")]
+    [LoggerMessage(3103, LogLevel.Error, "This instance failed to open store {Peer}")]
     public static partial void PeerNotActivated(ILogger log, string peer, Exception problem);
 
-    [LoggerMessage(EventId = 3104, Message = "Peer {Peer} will not be activated on this silo for {Time}: {Why}")]
+    [LoggerMessage(EventId = 3104, Message = "This instance will not open store {Peer} for {Time}: {Why}")]
     public static partial void Tombstone(ILogger log, LogLevel level, string peer, string time, string why);
 
     [LoggerMessage(3105, LogLevel.Debug, "Failed to send a message to peer {Peer}: {Why}")]
@@ -86,7 +86,7 @@ internal static partial class OrleansLog
     [LoggerMessage(3115, LogLevel.Debug, "Failed to activate peer {Peer}, which is not active on any silo: {Why}")]
     public static partial void PeerNotBegun(ILogger log, string peer, string why);
 
-    [LoggerMessage(3116, LogLevel.Error, "Supervising the silos and peers failed")]
+    [LoggerMessage(3116, LogLevel.Error, "Supervising the cluster's instances failed")]
     public static partial void LookoutWaits(ILogger log, Exception problem);
 
     [LoggerMessage(3120, LogLevel.Error, "Database {Place} was rejected and will not be used: {Why}")]
@@ -99,18 +99,19 @@ internal static partial class OrleansLog
     [LoggerMessage(3122, LogLevel.Warning, "Failed to read the membership table: {Why}")]
     public static partial void MembershipNotRead(ILogger log, string why);
 
-    [LoggerMessage(3123, LogLevel.Warning, "Declaring silo {Silo} dead because it exited without leaving the cluster")]
+    [LoggerMessage(3123, LogLevel.Warning, "Removing instance {Silo} from the cluster because it exited without leaving")]
     public static partial void SiloIsGone(ILogger log, string silo);
 
     [LoggerMessage(3129, LogLevel.Warning,
-        "Declaring silo {Silo} dead because it is the primary instance and has stopped writing heartbeats. "
+        "Replacing the primary instance {Silo} because it has stopped writing heartbeats. "
         + "If that instance was only paused and SessionTtl is below 9 s, increase SessionTtl")]
     public static partial void PrimaryIsUnresponsive(ILogger log, string silo);
 
-    [LoggerMessage(3140, LogLevel.Warning, "Declaring silo {Silo} dead because it has stopped writing heartbeats")]
+    [LoggerMessage(3140, LogLevel.Warning, "Removing instance {Silo} from the cluster because it has stopped writing heartbeats")]
     public static partial void SiloMissedHeartbeats(ILogger log, string silo);
 
-    [LoggerMessage(3141, LogLevel.Warning, "Declaring silo {Silo} dead because it does not respond to the other silos. Check its network and firewall")]
+    [LoggerMessage(3141, LogLevel.Warning,
+        "Removing instance {Silo} from the cluster because it does not respond to the other instances. Check its network and firewall")]
     public static partial void SiloIsIsolated(ILogger log, string silo);
 
     [LoggerMessage(3142, LogLevel.Warning,
@@ -137,13 +138,13 @@ internal static partial class OrleansLog
     public static partial void PeerStranded(ILogger log, string peer, string silo);
 
     [LoggerMessage(3127, LogLevel.Error,
-        "Silo {Silo} runs cluster {Other}, but this silo runs cluster {Own}, so both grant the same locks. "
-        + "Correct the connection string of the misconfigured silo and restart it")]
+        "Instance {Silo} runs cluster {Other}, but this instance runs cluster {Own}, so both grant the same locks. "
+        + "Correct the connection string of the misconfigured instance and restart it")]
     public static partial void OtherClusterRuns(ILogger log, string silo, Guid other, Guid own);
 
     [LoggerMessage(3128, LogLevel.Warning,
-        "The Orleans membership table has lost changes, probably in a database restore or failover (stored version {Stored}, known version {Known}). "
-        + "Silos that are missing from the table must restart to rejoin the cluster")]
+        "The membership table has lost changes, probably in a database restore or failover (stored version {Stored}, known version {Known}). "
+        + "Instances that are missing from the table must restart to rejoin the cluster")]
     public static partial void MembershipRolledBack(ILogger log, int stored, long known);
 
     [LoggerMessage(3125, LogLevel.Debug, "Failed to query another silo for its pending forwarded requests: {Why}")]

@@ -90,7 +90,7 @@ internal sealed class DatabaseOwnership(DatabaseOwnershipTable table, OrleansGro
                     OrleansLog.OwnershipNotChecked(log, e.Message);
                 // An owner keeps running its peers, which report their own database failures.
                 if (failures >= FailureThreshold && !Owned.IsCompleted)
-                    SetProblem($"This silo cannot determine which Orleans cluster uses the database: {e.Message}", notice);
+                    SetProblem($"This instance cannot determine which cluster uses the database: {e.Message}", notice);
             }
             await PollIntervalAligner.DelayAsync(Interval, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

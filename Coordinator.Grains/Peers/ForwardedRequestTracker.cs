@@ -44,8 +44,15 @@ internal sealed class ForwardedRequestTracker
         {
             // Orleans can reject the call at the moment when the caller abandons it.
             abandoned.ThrowIfCancellationRequested();
-            string cause = sent.Lost.IsCancellationRequested ? "The request or its response was lost in transit." : e.Message;
-            return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"The leader's silo did not respond: {cause}");
+            // Orleans' own messages describe grains and silos, which the caller does not know.
+            string cause = e switch
+            {
+                _ when sent.Lost.IsCancellationRequested => "The request or its response was lost in transit.",
+                TimeoutException => "The request timed out.",
+                OrleansException => "It has stopped or is unreachable.",
+                _ => e.Message,
+            };
+            return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"The primary instance did not respond: {cause}");
         }
         finally
         {

@@ -75,11 +75,11 @@ internal sealed class HostedPeer : IAsyncDisposable
         if (_loop is { Status: { Service: ServiceState.Stopped } status }
             && status.Detail is not (PeerLoop.OrderlyStop or PeerLoop.HasLeft))
         {
-            GiveUp(status.Detail ?? "The peer has stopped.");
+            GiveUp(status.Detail ?? "The instance has closed its store.");
         }
         else if (_loop is { IsToBeRenewed: true } outdated && Interlocked.Exchange(ref _isOver, 1) == 0)
         {
-            BeginLeaving(outdated.Status.Detail ?? "The peer's storage is outdated.");
+            BeginLeaving(outdated.Status.Detail ?? "The stored data is outdated.");
         }
     }
 

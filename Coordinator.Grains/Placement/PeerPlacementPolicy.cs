@@ -31,7 +31,7 @@ internal static class PeerPlacementPolicy
     public static PrimaryCandidate<T>? ChoosePrimary<T>(IReadOnlyList<PrimaryCandidate<T>> candidates, TimeSpan waited)
     {
         PrimaryCandidate<T> best = candidates.MaxBy(candidate => candidate.Eligibility)
-            ?? throw new InvalidOperationException("No instance is available to host the peer.");
+            ?? throw new InvalidOperationException("No instance is available to take over.");
         if (best.IsCurrent || best.Eligibility != SiloEligibility.Able)
             return best;
         PrimaryCandidate<T>? current = candidates.Where(one => one is { IsCurrent: true, Eligibility: >= SiloEligibility.Draining })
@@ -56,7 +56,7 @@ internal static class PeerPlacementPolicy
             if (next != peer.Peer && placed.ContainsKey(next))
                 continue;
             SiloWithZone<T> best = turned.MinBy(host => (On(host, taken), InZone(host, hosts, taken)))
-                ?? throw new InvalidOperationException("No silo is available to host the peer.");
+                ?? throw new InvalidOperationException("No instance is available to take over.");
             if (next == peer.Peer)
                 return best.Silo;
             taken.Add(best.Silo);

@@ -119,7 +119,7 @@ internal sealed class FailureDetector(
 
     private void Log(MemberFailureVerdict<SiloAddress> verdict)
     {
-        string silo = verdict.Evidence.Member.ToString();
+        string silo = verdict.Evidence.Member.Endpoint.ToString();
         if (silos.CurrentStatus < MemberStatus.Active)
             OrleansLog.SiloFoundDead(log, silo);
         else if (verdict.Cause == MemberFailureCause.Exited)

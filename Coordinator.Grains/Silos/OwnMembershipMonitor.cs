@@ -35,8 +35,8 @@ internal sealed class OwnMembershipMonitor(
     /// still a member.
     /// </summary>
     public string? GetUncertainty() =>
-        silos.CurrentStatus == MemberStatus.Dead ? "The other silos have declared this silo dead."
-        : PausedFor > MaxPause ? "This silo was paused and is checking whether the other silos have declared it dead."
+        silos.CurrentStatus == MemberStatus.Dead ? "The other instances have declared this instance dead."
+        : PausedFor > MaxPause ? "This instance was paused and is checking whether the other instances have declared it dead."
         : null;
 
     public async Task RunAsync(CancellationToken stopping)

@@ -59,6 +59,7 @@ internal sealed class SiloNameResolver(OrleansRaftGroupList groups, OrleansGroup
         IEnumerable<SiloStatus> failed = _failed.Except(others.Select(other => other.Address).Append(silo.SiloAddress).Select(AddressOf), missing);
         return status with
         {
+            IsInApplication = options.IsApplicationInstance,
             Silos = [.. others
                 .Select(other => new SiloStatus(NameOf(other.Address, other.Facts), other.Facts.Url, other.IsReached ? "up" : "down")
                 {

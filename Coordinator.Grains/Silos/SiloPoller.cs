@@ -74,7 +74,7 @@ internal sealed class SiloPoller(
                 && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)) && SiloDisconnectMonitor.TryClose(services, other))
             {
                 forwarded.Fail(other);
-                throw new TimeoutException("The silo accepts connections, but did not respond on the existing ones. They were closed.");
+                throw new TimeoutException("The instance accepts connections, but did not respond on the existing ones. They were closed.");
             }
             if (response.IsCompleted)
                 return await response;

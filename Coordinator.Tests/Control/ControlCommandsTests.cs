@@ -720,9 +720,10 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         });
         await silo.StartAsync();
         using StopSignalHandler signals = new();
+        await using CoordinatorClient client = new(silo.Urls.Single());
 
         Assert.Equal([""], await AccessCommands.GrantedPrefixesAsync(
-            CommandLineApplication.Build(signals).Parse(["why", "a", "--endpoint", silo.Urls.Single()]), CancellationToken.None));
+            CommandLineApplication.Build(signals).Parse(["why", "a", "--endpoint", silo.Urls.Single()]), client, CancellationToken.None));
     }
 
     [Theory]
@@ -740,8 +741,8 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         CoordctlResult rejected = null!;
         // On a busy machine, the response may not arrive within one second.
         await UntilAsync(
-            async () => (rejected = await coordctl.AskAsync([.. words, "--timeout", "1s"])).Error.Contains("NoQuorum", StringComparison.Ordinal),
-            () => $"the error names NoQuorum: {rejected.Error}");
+            async () => (rejected = await coordctl.AskAsync([.. words, "--timeout", "1s"])).Error.Contains("cluster is unavailable", StringComparison.Ordinal),
+            () => $"the error names the outage: {rejected.Error}");
 
         Assert.Equal(3, rejected.Code);
         Assert.DoesNotContain("--endpoint", rejected.Error, StringComparison.Ordinal);

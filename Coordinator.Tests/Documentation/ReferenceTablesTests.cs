@@ -132,7 +132,8 @@ public sealed partial class ReferenceTablesTests
             {
                 string arguments = string.Concat(command.Arguments.Select(
                     argument => argument.Arity.MinimumNumberOfValues == 0 ? $" [{argument.Name.ToUpperInvariant()}]" : $" {argument.Name.ToUpperInvariant()}"));
-                string options = string.Join(", ", command.Options.Where(option => !option.Hidden).Select(option => $"`{option.Name}`"));
+                string options = string.Join(
+                    ", ", command.Options.Where(option => !option.Hidden && option != DatabaseOption.Option).Select(option => $"`{option.Name}`"));
                 string summary = command.Description!.Split(". ")[0].TrimEnd('.');
                 yield return [$"`{name}{arguments}`", options.Length == 0 ? $"{summary}." : $"{summary}.<br>{options}"];
             }

@@ -103,6 +103,6 @@ internal sealed class PeerLossInjector(RunningCluster cluster, CoordinatorClient
         Assert.True(group is { Revision: > 0, FeatureLevel: > 0 }, $"The server has no information about the group: {group}.");
         using HttpResponseMessage unsaved = await Http.GetAsync(cluster.Urls[silo] + "/v1/groups/0/snapshot");
         Assert.Equal(HttpStatusCode.ServiceUnavailable, unsaved.StatusCode);
-        Assert.Contains("group 0 because it has no peer of that group", await unsaved.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Contains("group 0 because it has no store of that group", await unsaved.Content.ReadAsStringAsync(), StringComparison.Ordinal);
     }
 }

@@ -105,7 +105,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
         // Orleans calls the fatal error handler before it updates the silo's own status.
         await UntilAsync(() => Task.FromResult(Silo.Get<ISiloStatusOracle>().CurrentStatus == global::Orleans.Runtime.SiloStatus.Dead), "it knows");
         Assert.False(Silo.Groups.IsReady);
-        Assert.Contains("declared this silo dead", Silo.Groups.Gateways[0].GetStatus().Notice, StringComparison.Ordinal);
+        Assert.Contains("declared this instance dead", Silo.Groups.Gateways[0].GetStatus().Notice, StringComparison.Ordinal);
         Assert.True(other.Get<ISiloStatusOracle>().CurrentStatus == global::Orleans.Runtime.SiloStatus.Active);
     }
 

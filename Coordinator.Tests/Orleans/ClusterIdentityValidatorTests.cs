@@ -42,7 +42,7 @@ public sealed class ClusterIdentityValidatorTests(PostgresServer server) : SiloS
         ClusterIdentityValidator one = NewStart();
         _others = [Other with { IsBefore = true }];
         Assert.False(await one.CanBootstrapAsync(CancellationToken.None));
-        Assert.Contains("Waiting for silo S1 to bootstrap the cluster", _notice, StringComparison.Ordinal);
+        Assert.Contains("Waiting for instance S1 to bootstrap the cluster", _notice, StringComparison.Ordinal);
         _time.Advance(TimeSpan.FromMinutes(1));
         Assert.True(await one.CanBootstrapAsync(CancellationToken.None));
         Assert.Null(_notice);
@@ -58,7 +58,7 @@ public sealed class ClusterIdentityValidatorTests(PostgresServer server) : SiloS
         Assert.False(await one.CanBootstrapAsync(CancellationToken.None));
         _time.Advance(TimeSpan.FromMinutes(1));
         Assert.False(await one.CanBootstrapAsync(CancellationToken.None));
-        Assert.Contains("silo S1, which may already run the cluster, is not responding", _notice, StringComparison.Ordinal);
+        Assert.Contains("instance S1, which may already run the cluster, is not responding", _notice, StringComparison.Ordinal);
         _others = [];
         Assert.True(await one.CanBootstrapAsync(CancellationToken.None));
     }

@@ -125,7 +125,7 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
 public class OrleansCluster : IAsyncLifetime
 {
     private const int Count = 3;
-    private const string DeclaredDead = "Rejoining the cluster: The cluster has declared this server dead";
+    private const string DeclaredDead = "Rejoining the cluster: The cluster has declared this instance dead";
     private static readonly HttpClient Http = new();
 
     private readonly PostgresServer _server = new();

@@ -54,6 +54,9 @@ internal static class PackagePrograms
             case (Upgrade.ServingInstanceProgram.Name, var arguments):
                 Upgrade.ServingInstanceProgram.RunAsync(arguments, GuaranteesPrograms.Register).GetAwaiter().GetResult();
                 return true;
+            case (Integrations.InApplicationVocabularyTests.Program, [var connectionString, var folder, var connections, var url]):
+                Integrations.InApplicationVocabularyTests.RunInstanceAsync(connectionString, folder, connections, url).GetAwaiter().GetResult();
+                return true;
             case ("starving", [var connectionString, var folder]):
                 StarvingInstance.Run(connectionString, folder);
                 return true;

@@ -32,7 +32,7 @@ public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipSc
         _log.Lines.Clear();
         await Task.WhenAll(Silos.StopAsync("b"), Silos.StopAsync("c"));
         await UntilAsync(() => Task.FromResult(Reported(3047).Length > 0), () => "the quorum loss is logged");
-        Assert.EndsWith("Missing peers: b (unreachable), c (unreachable)", Reported(3047)[0], StringComparison.Ordinal);
+        Assert.EndsWith("Unavailable: b (unreachable), c (unreachable)", Reported(3047)[0], StringComparison.Ordinal);
 
         // Discard the log of the restarted silo. That silo may wait a long time for a leader and would then log a
         // quorum loss of its own.

@@ -86,7 +86,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
             "UPDATE coordinator.log SET data = data || '\\x00'::bytea WHERE peer_id = 2 AND index = (SELECT max(index) FROM coordinator.log)");
         await StartAsync();
         await UntilVotersAreAsync(1, 3, 4);
-        Assert.Contains(Log.Alarms, alarm => alarm.StartsWith("Peer 0/2 is Quarantined: table log, peer 0/2, index", StringComparison.Ordinal));
+        Assert.Contains(Log.Alarms, alarm => alarm.StartsWith("Store 0/2 is Quarantined: table log, peer 0/2, index", StringComparison.Ordinal));
         Assert.Equal(kept, await GetAsync(kept));
         long[] stored = await StoredPeersAsync();
         Assert.Equal([1, 3, 4], stored);

@@ -18,8 +18,8 @@ public sealed class UpgradeReadinessCheckTests
     private static readonly SiloFeatureLevel[] Upgraded = [new("b", Next), new("c", Next)];
 
     [Theory]
-    [InlineData(10, "Server c supports feature level 10, but 100 is required. Upgrade it first.")]
-    [InlineData(0, "Server c runs an older version. Upgrade it first.")]
+    [InlineData(10, "Instance c supports feature level 10, but 100 is required. Upgrade it first.")]
+    [InlineData(0, "Instance c runs an older version. Upgrade it first.")]
     public void The_upgrade_check_includes_silos_that_host_no_Raft_peer(int level, string why)
     {
         SiloFeatureLevel[] silos = [new("b", Next), new("c", level)];

@@ -35,6 +35,7 @@ public static class ErrorText
         ErrorCode.PeerNotCaughtUp => "The learner is too far behind to become a voter. Try again later.",
         ErrorCode.SiloNotFound => "The server is not a member of the cluster.",
         ErrorCode.SiloUnreachable => "The server is unreachable or not ready. Try again later.",
+        ErrorCode.NoQuorum => "The cluster is unavailable.",
         ErrorCode.QuorumAtRisk => "The change would put the quorum at risk because too few of the resulting voters are responding.",
         ErrorCode.ReplicaBehind => "This replica is behind the state that the caller has already seen. Try again, or use another server.",
         ErrorCode.RolledBack =>

@@ -56,14 +56,13 @@ internal static partial class PeerHostLogMessages
     [LoggerMessage(3000, LogLevel.Information, "Peer {Peer} became the leader in term {Term}")]
     private static partial void PeerLeads(ILogger log, PeerKey peer, long term);
 
-    [LoggerMessage(3001, LogLevel.Critical, "Peer {Peer} is {State}: {Why}")]
+    [LoggerMessage(3001, LogLevel.Critical, "Store {Peer} is {State}: {Why}")]
     public static partial void PeerHalted(ILogger log, PeerKey peer, ServiceState state, string why);
 
-    [LoggerMessage(3002, LogLevel.Critical, "Peer {Peer} is stopping because an invariant was violated")]
+    [LoggerMessage(3002, LogLevel.Critical, "Store {Peer} is stopping because an invariant was violated")]
     public static partial void PeerBroken(ILogger log, string peer, Exception broken);
 
-    [LoggerMessage(3003, LogLevel.Warning,
-        "Write {WriteSeq} of activation {Epoch} of peer {Peer} ended with outcome {Outcome}. Reactivating the peer")]
+    [LoggerMessage(3003, LogLevel.Warning, "Write {WriteSeq} of activation {Epoch} of store {Peer} ended with outcome {Outcome}. Reopening the store")]
     public static partial void WriteInDoubt(ILogger log, string peer, long epoch, long writeSeq, WriteOutcome outcome);
 
     [LoggerMessage(3004, LogLevel.Information, "Peer {Peer} was reactivated with epoch {Epoch}")]
@@ -72,7 +71,7 @@ internal static partial class PeerHostLogMessages
     [LoggerMessage(3005, LogLevel.Debug, "Peer {Peer} is waiting for its database: {Reason}")]
     public static partial void ReactivationWaits(ILogger log, string peer, string reason);
 
-    [LoggerMessage(3006, LogLevel.Warning, "Peer {Peer} failed to delete the chunks of old snapshots")]
+    [LoggerMessage(3006, LogLevel.Warning, "Failed to delete the chunks of old snapshots of store {Peer}")]
     public static partial void SnapshotGarbageKept(ILogger log, string peer, Exception problem);
 
     [LoggerMessage(3044, LogLevel.Information, "Bootstrapped cluster {Cluster} with {Groups} groups and {Peers} peers in total")]
@@ -131,8 +130,8 @@ internal static partial class PeerHostLogMessages
     private static partial void FollowerHeardAgain(ILogger log, string peer, long follower);
 
     [LoggerMessage(3012, LogLevel.Warning,
-        "Leader {Peer} sent no heartbeat for {IntervalMs} ms because its machine or process stalled. "
-        + "Followers elect a new leader after {ElectionTimeoutMs} ms")]
+        "The primary instance (store {Peer}) was paused for {IntervalMs} ms because its machine or process stalled. "
+        + "To avoid failovers, keep pauses below {ElectionTimeoutMs} ms")]
     private static partial void HeartbeatLate(ILogger log, string peer, long intervalMs, long electionTimeoutMs);
 
     [LoggerMessage(3013, LogLevel.Warning,
@@ -140,8 +139,8 @@ internal static partial class PeerHostLogMessages
     private static partial void StorageStalled(ILogger log, string peer, string database, long stalledMs);
 
     [LoggerMessage(3016, LogLevel.Warning,
-        "Leader {Peer} found job {Job} waiting for a time {AheadS} s ahead of its clock and ended the wait. "
-        + "The clock of this leader or of an earlier leader is wrong")]
+        "The primary instance (store {Peer}) found job {Job} waiting for a time {AheadS} s ahead of its clock and ended the wait. "
+        + "The clock of this instance or of an earlier primary is wrong")]
     private static partial void JobAhead(ILogger log, string peer, string job, long aheadS);
 
     [LoggerMessage(3030, LogLevel.Information, "This server joined cluster {Cluster} with {Peers} peers, one per group")]
@@ -175,15 +174,15 @@ internal static partial class PeerHostLogMessages
         + "restore them as a new cluster (see docs/operations/backup.md, \"All databases were restored\"). Remove the option before the next start")]
     public static partial void StorageTrusted(ILogger log);
 
-    [LoggerMessage(3047, LogLevel.Error, "{Lost} of {Groups} groups have no quorum and cannot grant locks or change settings. Missing peers: {Missing}")]
+    [LoggerMessage(3047, LogLevel.Error, "The cluster cannot grant locks or change settings in {Lost} of {Groups} groups. Unavailable: {Missing}")]
     public static partial void QuorumLost(ILogger log, int lost, int groups, string missing);
 
     [LoggerMessage(3053, LogLevel.Warning,
-        "The only peer of group {Group} is still starting after {Duration}, and requests are waiting. "
+        "The primary instance is still loading group {Group} after {Duration}, and requests are waiting. "
         + "A takeover is slow if the process has little CPU time or the cluster stores much data")]
     public static partial void OnlyPeerStartsSlowly(ILogger log, int group, string duration);
 
-    [LoggerMessage(3048, LogLevel.Information, "All groups regained their quorum after {Duration}")]
+    [LoggerMessage(3048, LogLevel.Information, "The cluster serves all groups again after {Duration}")]
     public static partial void QuorumRegained(ILogger log, string duration);
 
     public static void StorageRenewed(ILogger log, string why, Replica.State.GracePeriod grace, DateTimeOffset now) => StorageRenewed(
@@ -196,19 +195,19 @@ internal static partial class PeerHostLogMessages
     private static partial void StorageRenewed(ILogger log, string why, string holdBack, string? gracePeriod);
 
     [LoggerMessage(3041, LogLevel.Error,
-        "The durability marker of peer {Peer} cannot be read, so the check for a database rollback relies on the remaining evidence")]
+        "The durability marker of store {Peer} cannot be read, so the check for a database rollback relies on the remaining evidence")]
     public static partial void WitnessNotRead(ILogger log, string peer, Exception problem);
 
     [LoggerMessage(3043, LogLevel.Warning, "Failed to delete the obsolete durability marker file {StorageId}. You can delete it manually")]
     public static partial void WitnessKept(ILogger log, Guid storageId, Exception problem);
 
     [LoggerMessage(3042, LogLevel.Error,
-        "Peer {Peer} cannot write its durability marker, which detects database rollbacks. A newly activated peer waits until the write succeeds")]
+        "Cannot write the durability marker of store {Peer}, which detects database rollbacks. A newly opened store waits until the write succeeds")]
     public static partial void WitnessNotWritten(ILogger log, string peer, Exception problem);
 
     [LoggerMessage(3050, LogLevel.Warning, "This server cannot use the cluster ID in its data directory, and might not detect a wrong database: {Why}")]
     public static partial void ClusterIdFileSkipped(ILogger log, string why);
 
-    [LoggerMessage(3052, LogLevel.Warning, "Group {Group} could not restart its peers after a database failover, and tries again: {Why}")]
+    [LoggerMessage(3052, LogLevel.Warning, "Group {Group} could not restart after a database failover, and tries again: {Why}")]
     public static partial void GroupNotRestarted(ILogger log, int group, string why);
 }

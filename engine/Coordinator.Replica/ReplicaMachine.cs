@@ -445,7 +445,7 @@ public sealed class ReplicaMachine
         }
         else if (stored is null)
         {
-            Halt(ServiceState.Quarantined, "The peer's database row is missing. The peer can rejoin only with a new peer ID.");
+            Halt(ServiceState.Quarantined, "The store is missing from the database, and its ID cannot be used again.");
         }
         else
         {
@@ -562,7 +562,7 @@ public sealed class ReplicaMachine
         _rollbackDetector.Begin(evidence);
         if (Service != ServiceState.Running)
             return;
-        Halt(ServiceState.Comparing, "The peer has not yet verified that its storage is current.");
+        Halt(ServiceState.Comparing, "The instance has not yet verified that its database is current.");
         if (evidence.VerdictOn(_replica.Stored) is { } verdict)
             WentBack(verdict);
     }

@@ -14,10 +14,8 @@ internal static class CommandLineApplication
     public static async Task<int> RunAsync(string[] args)
     {
         using StopSignalHandler signals = new();
-        RootCommand root = Build(signals);
-        // Disable System.CommandLine's response files, so that an argument can begin with @.
-        ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
-        bool runs = parsed.CommandResult.Command.Name is LockAndElectCommands.Lock or LockAndElectCommands.Elect or JobRunCommand.Run;
+        ParseResult parsed = Parse(Build(signals), args);
+        bool runs = RunsProgram(parsed);
         // A missing subcommand prints the full help. Other usage errors print one line.
         if (parsed.Action is ParseErrorAction && (parsed.UnmatchedTokens.Count > 0 || parsed.CommandResult.Command.Subcommands.Count == 0))
         {
@@ -42,6 +40,19 @@ internal static class CommandLineApplication
         }
     }
 
+    /// <summary>Returns whether the command runs another program while it holds a lock.</summary>
+    public static bool RunsProgram(ParseResult parsed) =>
+        parsed.CommandResult.Command.Name is LockAndElectCommands.Lock or LockAndElectCommands.Elect or JobRunCommand.Run;
+
+    internal static ParseResult Parse(RootCommand root, string[] args)
+    {
+        // Disable System.CommandLine's response files, so that an argument can begin with @.
+        ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
+        return RunsProgram(parsed) && DatabaseOption.BelongsToProgram(parsed) && parsed.CommandResult.Command.Options.Remove(DatabaseOption.Option)
+            ? Parse(root, args)
+            : parsed;
+    }
+
     internal static RootCommand Build(StopSignalHandler signals)
     {
         RootCommand root =
@@ -63,7 +74,7 @@ internal static class CommandLineApplication
         ];
         foreach (Command command in commands)
             root.Add(command);
-        GlobalOptions.AddDatabaseOption(root);
+        DatabaseOption.AddTo(root);
         return root;
     }
 
@@ -93,7 +104,7 @@ internal static class CommandLineApplication
         LockNotAcquiredException e => (ExitCode.NotAcquired, e.Message),
         // A server responded, so do not suggest checking the cluster's address.
         CoordinatorTimeoutException e when e is { Refusal: ErrorCode.NoQuorum } or { Refusal: null, WasConnected: true } =>
-            (ExitCode.Unreachable, $"{e.Message} Run \"coordctl status\" to see which peers are unavailable."),
+            (ExitCode.Unreachable, $"{e.Message} Run \"coordctl status\" to see the cause."),
         CoordinatorTimeoutException { Refusal: not null } e => (ExitCode.Unreachable, e.Message),
         CoordinatorTimeoutException e => (ExitCode.Unreachable,
             $"{e.Message.TrimEnd('.')}. If the cluster has a different address, set it with --endpoint or {EnvironmentOptionsReader.EndpointsVariable}."),

@@ -47,16 +47,10 @@ internal static class GlobalOptions
     /// <summary>Without a running instance, the first change waits until this process has started a peer.</summary>
     private static readonly TimeSpan OfflineTimeout = TimeSpan.FromMinutes(5);
 
-    private static readonly ConditionalWeakTable<ParseResult, CoordctlDatabaseConnection> Databases = [];
+    /// <summary>When an instance fails, another one needs several seconds to accept this process.</summary>
+    private static readonly TimeSpan DatabaseTtl = TimeSpan.FromMinutes(1);
 
-    /// <summary>The option that replaces the endpoints for an application that hosts Coordinator.</summary>
-    public static Option<string?> Database { get; } = new("--database")
-    {
-        Description = "The PostgreSQL connection string of an application that hosts Coordinator. Works whether or not its instances run. "
-            + "The password can be in PGPASSWORD.",
-        HelpName = "connection string",
-        Recursive = true,
-    };
+    private static readonly ConditionalWeakTable<ParseResult, CoordctlDatabaseConnection> Databases = [];
 
     public static Option<string?> KeyFile { get; } = new("--key-file")
     {
@@ -72,11 +66,12 @@ internal static class GlobalOptions
     {
         if (parsed.Action is not AsynchronousCommandLineAction)
             return null;
-        if (parsed.GetValue(Database) is not { } connectionString)
+        if (DatabaseOption.ConnectionStringOf(parsed) is not { } connectionString)
             return parsed.GetValue(KeyFile) is null ? null : throw new ArgumentException("--key-file requires --database. A server uses its own keys.");
-        if (parsed.GetValue(Endpoints) is { Length: > 0 })
-            throw new ArgumentException("--database and --endpoint cannot be combined.");
         string command = parsed.CommandResult.Command.Name;
+        // A snapshot is read directly from the tables.
+        if (command == "save")
+            return null;
         bool isConfig = parsed.CommandResult.Parent is CommandResult { Command.Name: "config" };
         CoordctlOfflineSecretPolicy secrets =
             new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
@@ -86,15 +81,19 @@ internal static class GlobalOptions
         CoordctlDatabaseConnection database = await CoordctlDatabaseConnection.OpenAsync(
             connectionString, secrets, isConfig ? warning => Console.Error.WriteLine($"coordctl: {warning}") : _ => { }, cancelled);
         // Only settings can precede the application's first start. Otherwise, the database is probably the wrong one.
-        if (!isConfig && database.IsEmpty)
+        // A lock that this process granted to itself would be lost as soon as an instance starts.
+        string? problem = !isConfig && database.IsEmpty ? DatabaseOption.NoCluster
+            : database.IsOffline && CommandLineApplication.RunsProgram(parsed) ? "No application instance responded. This command requires a running instance."
+            : null;
+        if (problem is not null)
         {
             await database.DisposeAsync();
-            throw new ArgumentException("The database in --database contains no Coordinator cluster. Check the connection string.");
+            throw new ArgumentException(problem);
         }
         if (!isConfig && database.IsOffline)
             await Console.Error.WriteLineAsync("coordctl: No application instance responded, so this command uses the stored state.");
         if (database.HasUnresponsiveSilos)
-            await Console.Error.WriteLineAsync("coordctl: The application's silos are running but did not respond. A change interrupts their peers briefly.");
+            await Console.Error.WriteLineAsync("coordctl: The application's instances are running but did not respond. A change interrupts them briefly.");
         Databases.Add(parsed, database);
         return database;
     }
@@ -106,22 +105,8 @@ internal static class GlobalOptions
     public static CoordctlDatabaseConnection? DatabaseOf(ParseResult parsed) =>
         Databases.TryGetValue(parsed, out CoordctlDatabaseConnection? database) ? database : null;
 
-    /// <summary>
-    /// Adds --database to the commands that inspect or repair an application. Commands that hold a lock lack it,
-    /// because an instance serves such a connection only briefly.
-    /// </summary>
-    public static void AddDatabaseOption(RootCommand root)
-    {
-        IEnumerable<Command> commands = root.Subcommands.SelectMany(command => command.Name switch
-        {
-            "job" or "partition" => command.Subcommands.Where(one => one.Name != JobRunCommand.Run),
-            "status" or "why" or "holders" or "sessions" or "jobs" or "partitions" or "request-release" or "force-release" or "confirm-upgrade"
-                or "end-hold-back" => [command],
-            _ => [],
-        });
-        foreach (Command command in commands)
-            command.Add(Database);
-    }
+    /// <summary>Returns whether the command line names a server.</summary>
+    public static bool HasEndpoint(ParseResult parsed) => parsed.GetValue(Endpoints) is { Length: > 0 };
 
     public static TimeSpan? TimeoutOf(ParseResult parsed) => parsed.GetValue(WaitTimeout);
 
@@ -138,7 +123,7 @@ internal static class GlobalOptions
     {
         CoordinatorClientOptions options = OptionsOf(parsed);
         options.LoggerFactory = log;
-        options.SessionTtl = ttl ?? options.SessionTtl;
+        options.SessionTtl = ttl ?? (DatabaseOf(parsed) is not null && CommandLineApplication.RunsProgram(parsed) ? DatabaseTtl : options.SessionTtl);
         // The command that runs under a lock can outlive coordctl.
         options.ExpiresSessionsOnExit = false;
         DatabaseOf(parsed)?.Connect(options);
@@ -149,6 +134,10 @@ internal static class GlobalOptions
 
     /// <summary>Creates a client for operations that only the HTTP interface provides.</summary>
     public static ServerHttpApiClient OpenHttp(ParseResult parsed) => new(OptionsOf(parsed));
+
+    /// <summary>Like <see cref="OpenHttp"/>, but also supports --database.</summary>
+    public static ApiClient OpenApi(ParseResult parsed, CoordinatorClient client) =>
+        DatabaseOf(parsed) is { } database ? new DatabaseApiClient(database, client, OptionsOf(parsed)) : OpenHttp(parsed);
 
     public static CoordinatorClientOptions OptionsOf(ParseResult parsed)
     {

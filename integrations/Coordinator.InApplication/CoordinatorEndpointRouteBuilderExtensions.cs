@@ -75,7 +75,17 @@ public static class CoordinatorEndpointRouteBuilderExtensions
         // The endpoint's conventions are complete only after the application has started.
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(
             () => EndpointPolicyWarningLogger.LogAsync(services, pages, log).GetAwaiter().GetResult());
-        return endpoints.Map($"{pattern.TrimEnd('/')}/{{**path}}", pages.ServeAsync)
-            .WithDisplayName("Coordinator").WithMetadata(pages).ExcludeFromDescription();
+        string route = $"{pattern.TrimEnd('/')}/{{**{ConsolePageEndpoint.PathParameter}}}";
+        return new CombinedConventionBuilder(
+            endpoints.Map(route, pages.ServeAsync).WithDisplayName("Coordinator").WithMetadata(pages),
+            ConsolePageEndpoint.Map(endpoints, route)).ExcludeFromDescription<IEndpointConventionBuilder>();
+    }
+
+    /// <summary>Applies the application's conventions, such as <c>RequireHost</c>, to several endpoints.</summary>
+    private sealed class CombinedConventionBuilder(params IEndpointConventionBuilder[] builders) : IEndpointConventionBuilder
+    {
+        public void Add(Action<EndpointBuilder> convention) => Array.ForEach(builders, builder => builder.Add(convention));
+
+        public void Finally(Action<EndpointBuilder> finallyConvention) => Array.ForEach(builders, builder => builder.Finally(finallyConvention));
     }
 }

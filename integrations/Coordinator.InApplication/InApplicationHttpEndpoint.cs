@@ -1,3 +1,4 @@
+using System.Security.Claims;
 using Coordinator.Contracts;
 using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
@@ -33,27 +34,41 @@ internal sealed class InApplicationHttpEndpoint(
     /// </summary>
     private const string AuthorizationRan = "__AuthorizationMiddlewareWithEndpointInvoked";
 
+    /// <summary>The claims that name a user. By default, ASP.NET Core maps none of them to the user's name.</summary>
+    private static readonly string[] UserClaims = ["preferred_username", ClaimTypes.Email, "email", "name", ClaimTypes.NameIdentifier, "sub"];
+
     private volatile Pipeline? _pipeline;
 
     public async Task ServeAsync(HttpContext context)
     {
-        Endpoint endpoint = context.GetEndpoint()!;
-        if (!await IsAuthorizationConfiguredAsync(endpoint, context))
-        {
-            await ProblemDetailsWriter.WriteAsync(context, ErrorCode.PermissionDenied, Forgotten);
+        if (await RejectIfUnconfiguredAsync(context))
             return;
-        }
         context.Features.Set(await CallerOfAsync(context));
+        await ServeUnderPrefixAsync(context, PipelineOf(availability.Running?.Host).Serve);
+    }
+
+    /// <summary>Writes an error and returns true if the application has not configured authorization.</summary>
+    public static async Task<bool> RejectIfUnconfiguredAsync(HttpContext context)
+    {
+        if (await IsAuthorizationConfiguredAsync(context.GetEndpoint()!, context))
+            return false;
+        await ProblemDetailsWriter.WriteAsync(context, ErrorCode.PermissionDenied, Forgotten);
+        return true;
+    }
+
+    /// <summary>Runs a handler that expects paths without the route prefix.</summary>
+    public static async Task ServeUnderPrefixAsync(HttpContext context, RequestDelegate serve)
+    {
         HttpRequest request = context.Request;
         (PathString pathBase, PathString path) = (request.PathBase, request.Path);
         // Move the route prefix into PathBase. The prefix is every route segment except the last, which is the
         // catch-all path that Coordinator's own router parses.
-        int length = LengthOf(path.Value ?? "", ((RouteEndpoint)endpoint).RoutePattern.PathSegments.Count - 1);
+        int length = LengthOf(path.Value ?? "", ((RouteEndpoint)context.GetEndpoint()!).RoutePattern.PathSegments.Count - 1);
         request.PathBase = pathBase.Add(path.Value![..length]);
         request.Path = path.Value[length..];
         try
         {
-            await PipelineOf(availability.Running?.Host).Serve(context);
+            await serve(context);
         }
         finally
         {
@@ -67,7 +82,11 @@ internal sealed class InApplicationHttpEndpoint(
         // An anonymous endpoint does not depend on a sign-in.
         SignInRevalidator? signIn = context.GetEndpoint()!.Metadata.GetMetadata<IAllowAnonymous>() is null
             ? SignInRevalidator.For(context, isReadOnly ? null : policies?.Write, log) : null;
-        return new Caller(Caller.Of(context).Identity, signIn is null ? null : signIn.IsStillValidAsync) { IsReadOnly = isReadOnly };
+        Identity identity = Caller.Of(context).Identity;
+        string? user = identity.Name.Length == 0 && context.User.Identity is { IsAuthenticated: true }
+            ? UserClaims.SelectMany(context.User.FindAll).Select(claim => claim.Value).FirstOrDefault(Caller.IsUsable)
+            : null;
+        return new Caller(identity, signIn is null ? null : signIn.IsStillValidAsync) { IsReadOnly = isReadOnly, User = user, Client = user ?? "" };
     }
 
     /// <summary>

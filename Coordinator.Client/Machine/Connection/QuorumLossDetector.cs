@@ -131,7 +131,7 @@ internal sealed class QuorumLossDetector(
     {
         if (clock.Monotonic < ResponseDeadline)
             return null;
-        string reason = $"The server has not reached a quorum for {DurationFormat.Of(clock.Monotonic - _awaitedSince.GetValueOrDefault())}.";
+        string reason = $"The cluster has been unavailable for {DurationFormat.Of(clock.Monotonic - _awaitedSince.GetValueOrDefault())}.";
         link.CutOff(reason);
         return reason;
     }

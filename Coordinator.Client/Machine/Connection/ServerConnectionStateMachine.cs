@@ -307,7 +307,7 @@ internal sealed class ServerConnectionStateMachine(
     }
 
     private void NoteRejection(ErrorCode code, string message) =>
-        _rejection = (code, Attribute($"{code}. {message}".TrimEnd()), clock.Monotonic, _failures);
+        _rejection = (code, Attribute(CoordinatorExceptionFactory.Describe(code, message)), clock.Monotonic, _failures);
 
     public void Disconnect() => effects.Add(new ClientEffect.Disconnect(_number));
 

@@ -46,7 +46,7 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
         await Expect(sessions).Not.ToContainTextAsync("worker-0");
 
         page = await OpenAsync([Elsewhere(0)]);
-        await Expect(page.Locator("main")).ToContainTextAsync("Term 7. ");
+        await Expect(page.GetByRole(AriaRole.Link, new() { Name = "Replication details" })).ToBeVisibleAsync();
     }
 
     [ChromiumFact]
@@ -82,7 +82,7 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     public async Task The_overview_warns_that_single_peer_groups_tolerate_no_failure()
     {
         IPage page = await OpenAsync([.. Enumerable.Range(0, 2).Select(group => Group(group, new { peer = 1, state = "leader" }, voters: 1))]);
-        await Expect(page.Locator(".verdict")).ToContainTextAsync("A group with a single peer is unavailable while that peer is down");
+        await Expect(page.Locator(".verdict")).ToContainTextAsync("The data has a single copy");
     }
 
     [ChromiumFact]

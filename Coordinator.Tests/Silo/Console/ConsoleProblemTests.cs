@@ -33,7 +33,7 @@ public sealed partial class ConsoleProblemTests(ChromiumFixture chromium) : ICla
 
         await Expect(verdict).ToHaveClassAsync(Unknown());
         await Expect(verdict).Not.ToContainTextAsync("Healthy.");
-        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The server is not responding.");
+        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The instance is not responding.");
         await Expect(page.GetByRole(AriaRole.Alert).GetByRole(AriaRole.Link, new() { Name = "b" })).ToHaveAttributeAsync("href", "http://b.example:7400/#/");
 
         await page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });
@@ -72,8 +72,8 @@ public sealed partial class ConsoleProblemTests(ChromiumFixture chromium) : ICla
         IPage page = await OpenAsync("#/", warning: new { code = "DiskNearlyFull", detail = "1 GiB is free." });
         await Expect(page.Locator(".verdict")).ToHaveClassAsync(Warn());
         await Expect(page.Locator("main")).ToContainTextAsync("b: DiskNearlyFull 1 GiB is free.");
-        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Servers" })).ToContainTextAsync("1.4.0+12345678");
-        await Expect(page.Locator("main")).ToContainTextAsync("The servers run different versions");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Instances" })).ToContainTextAsync("1.4.0+12345678");
+        await Expect(page.Locator("main")).ToContainTextAsync("The instances run different versions");
     }
 
     [ChromiumFact]

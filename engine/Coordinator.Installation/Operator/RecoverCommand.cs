@@ -1,8 +1,6 @@
-using System.Buffers;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Recovery;
 using Coordinator.Peers.Startup;
-using Coordinator.Replica;
 
 namespace Coordinator.Installation.Operator;
 
@@ -29,7 +27,7 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
     {
         await using PendingSnapshotFile target = PendingSnapshotFile.Create(file);
         IReadOnlyList<RecoveryPlan> plans = await ConfirmedAsync(confirmedId, stopping);
-        await WriteAsync(target.Stream, plans[0], stopping);
+        await SnapshotSaveCommand.WriteAsync(plans[0].State, target.Stream, stopping);
         SnapshotFile made = target.Verify();
         target.Keep();
         await SnapshotShowCommand.WriteAsync(output, target.Path, made);
@@ -44,7 +42,7 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
     {
         using PendingSnapshotFolder target = PendingSnapshotFolder.Create(folder);
         foreach (RecoveryPlan plan in await ConfirmedAsync(confirmedId, stopping))
-            await target.AddAsync(plan.Group, stream => WriteAsync(stream, plan, stopping));
+            await target.AddAsync(plan.Group, stream => SnapshotSaveCommand.WriteAsync(plan.State, stream, stopping));
         target.Keep();
         await SnapshotShowCommand.RunAsync(target.Path, output);
         await output.WriteLineAsync(
@@ -106,13 +104,5 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
         }
         if (!Guid.TryParse(typed, out Guid id) || id != plan.ClusterId)
             throw new StartupException(ExitCode.Failed, $"The rebuild was canceled because \"{typed}\" does not match the cluster ID {plan.ClusterId}.");
-    }
-
-    private static async Task WriteAsync(Stream to, RecoveryPlan plan, CancellationToken stopping)
-    {
-        var bytes = new ArrayBufferWriter<byte>();
-        plan.State.WriteSnapshot(bytes);
-        foreach (ReadOnlyMemory<byte> piece in SnapshotFile.PiecesOf(SavedState.Of(plan.State, bytes.WrittenMemory)))
-            await to.WriteAsync(piece, stopping);
     }
 }

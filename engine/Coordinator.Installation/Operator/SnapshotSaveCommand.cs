@@ -1,10 +1,13 @@
+using System.Buffers;
 using Coordinator.Client;
 using Coordinator.Grains.Backup;
 using Coordinator.Peers.Startup;
+using Coordinator.Replica;
+using Coordinator.Replica.State;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>Downloads the snapshot of one group or of all groups from a silo.</summary>
+/// <summary>Saves the snapshot of one group or of all groups.</summary>
 /// <remarks>Invariant: the target file or folder exists only if it is complete, verified and durable.</remarks>
 internal static class SnapshotSaveCommand
 {
@@ -18,27 +21,43 @@ internal static class SnapshotSaveCommand
         string path, int? group, string url, CoordinatorClientOptions options, CancellationToken stopping, bool shows = true)
     {
         using SnapshotDownloader source = new(url, options);
-        await (group is { } one ? SaveAsync(path, source, one, shows, stopping) : SaveAllAsync(path, source, shows, stopping));
+        // With several groups, wait and retry if the silo is busy. The silo sends one snapshot at a time and may not
+        // have noticed yet that the previous download has finished.
+        await (group is { } one
+            ? SaveAsync(path, stream => source.FetchAsync(one, stream, waits: false, stopping), shows)
+            : SaveAllAsync(path, () => source.CountGroupsAsync(stopping), (next, stream) => source.FetchAsync(next, stream, waits: true, stopping), shows));
     }
 
-    private static async Task SaveAsync(string file, SnapshotDownloader source, int group, bool shows, CancellationToken stopping)
+    /// <summary>Saves one or all of the given states, which are ordered by group number.</summary>
+    public static Task SaveAsync(string path, int? group, CoordinationState[] states, bool shows, CancellationToken stopping) => group is { } one
+        ? SaveAsync(path, stream => WriteAsync(states[one], stream, stopping), shows)
+        : SaveAllAsync(path, () => Task.FromResult(states.Length), (next, stream) => WriteAsync(states[next], stream, stopping), shows);
+
+    /// <summary>Writes a state in the format of a snapshot file.</summary>
+    public static async Task WriteAsync(CoordinationState state, Stream to, CancellationToken stopping)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        state.WriteSnapshot(bytes);
+        foreach (ReadOnlyMemory<byte> piece in SnapshotFile.PiecesOf(SavedState.Of(state, bytes.WrittenMemory)))
+            await to.WriteAsync(piece, stopping);
+    }
+
+    private static async Task SaveAsync(string file, Func<FileStream, Task> write, bool shows)
     {
         await using PendingSnapshotFile target = PendingSnapshotFile.Create(file);
-        await source.FetchAsync(group, target.Stream, waits: false, stopping);
+        await write(target.Stream);
         SnapshotFile snapshot = target.Verify();
         target.Keep();
         if (shows)
             await SnapshotShowCommand.WriteAsync(Console.Out, target.Path, snapshot);
     }
 
-    private static async Task SaveAllAsync(string folder, SnapshotDownloader source, bool shows, CancellationToken stopping)
+    private static async Task SaveAllAsync(string folder, Func<Task<int>> count, Func<int, Stream, Task> write, bool shows)
     {
         using PendingSnapshotFolder target = PendingSnapshotFolder.Create(folder);
-        int groups = await source.CountGroupsAsync(stopping);
-        // Wait and retry if the silo is busy. The silo sends one snapshot at a time and may not have noticed yet that
-        // the previous download has finished.
+        int groups = await count();
         for (int group = 0; group < groups; group++)
-            await target.AddAsync(group, stream => source.FetchAsync(group, stream, waits: true, stopping));
+            await target.AddAsync(group, stream => write(group, stream));
         target.Keep();
         if (shows)
             await SnapshotShowCommand.RunAsync(target.Path);

@@ -172,7 +172,7 @@ internal sealed class GrantWaiter(
     {
         Position = position,
         Result = new CommandResult { Error = ErrorCode.OutcomeUnknown },
-        Message = "The outcome of the acquire is unknown because no quorum decided it in time.",
+        Message = "The outcome of the acquire is unknown because the cluster did not decide it in time.",
     };
 
     private static async Task<CommandAnswer> DecidedAsync(

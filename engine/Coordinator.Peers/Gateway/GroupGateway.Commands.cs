@@ -14,7 +14,7 @@ public partial class GroupGateway
 
     private readonly GrantWaiter _grants;
 
-    private string NoLeaderText => WithOutage("The group currently has no leader. The request was not executed.");
+    private string NoLeaderText => WithOutage("No primary instance is available. The request was not executed.");
 
     private ErrorCode NoLeaderCode => _stopping.IsCancellationRequested ? ErrorCode.Stopping : ErrorCode.NoQuorum;
 

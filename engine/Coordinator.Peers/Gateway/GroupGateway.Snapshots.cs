@@ -67,7 +67,7 @@ public partial class GroupGateway
     private SavedGroup GetNotLocalReason(RequestOrigin origin) =>
         _others is not null && _peers.Count == 0
             ? Unsaved(ErrorCode.NotLeader,
-                $"This server cannot save a snapshot of group {_group} because it has no peer of that group. Use a server that has one.")
+                $"This instance cannot save a snapshot of group {_group} because it has no store of that group. Use the primary instance.")
         : _others?.LeadersSilo(LocalStatus()) is not null
             ? Unsaved(ErrorCode.NotLeader, $"This server's peer of group {_group} is still catching up. Use another server.")
         : Unsaved(NoLeaderCodeFor(origin), NoLeaderText);

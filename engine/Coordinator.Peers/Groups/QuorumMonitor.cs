@@ -67,7 +67,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         PeerHostLogMessages.QuorumLost(
             log, lost.Length, groups,
             missing.Length == 0
-                ? "none, but the peers do not agree on a leader"
+                ? "none, but no primary instance has been elected"
                 : string.Join(", ", missing.Take(MaxNamed)) + (missing.Length > MaxNamed ? ", …" : ""));
     }
 
@@ -85,6 +85,6 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         from member in view.Members
         let fact = view.FactOf(member)
         where (member.Voter || member.Outgoing) && (fact is null || !PeerStatusMapper.Runs(fact))
-        select $"{(member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}")} "
+        select $"{(view.Members.Count == 1 ? "the primary instance" : member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}")} "
             + $"({(fact is null ? "unreachable" : $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':'))})";
 }

@@ -53,9 +53,9 @@ internal static class PeerActivator
                         StorageEvidence evidence = new(reading.Known) { IsShared = options.IsShared };
                         return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, reading.Marker);
                     case ActivationResult.Missing:
-                        throw new GroupStartException($"Peer {key} was not found in its database.");
+                        throw new GroupStartException($"Store {key} was not found in its database.");
                     case var rejected:
-                        throw new GroupStartException($"Peer {key} cannot be activated: {rejected}");
+                        throw new GroupStartException($"Store {key} cannot be opened: {rejected}");
                 }
             }
             catch (InaccessibleMarkerException e)

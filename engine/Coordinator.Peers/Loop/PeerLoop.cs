@@ -26,7 +26,7 @@ namespace Coordinator.Grains;
 public sealed class PeerLoop : IAsyncDisposable
 {
     /// <summary>The stop reason of a peer that stopped because its silo is stopping.</summary>
-    internal const string OrderlyStop = "The silo stops.";
+    internal const string OrderlyStop = "The instance is stopping.";
 
     /// <summary>The stop reason of a peer whose rows are about to be deleted.</summary>
     internal const string HasLeft = "It has left the group.";

@@ -305,10 +305,10 @@ internal sealed class PeerStorageWorker(
 
     private static PeerLoopInput.Halt TakenOver(long epoch) => new(
         ServiceState.Stopped,
-        $"Activation {epoch} has taken over this peer, which means that another server uses the same database. Stop one of the two servers.");
+        $"Activation {epoch} has taken over this store, which means that another server uses the same database. Stop one of the two servers.");
 
     private static PeerLoopInput.Halt Missing() => new(
-        ServiceState.Quarantined, "The peer's row is missing from the database. The peer must be replaced by one with a new ID.");
+        ServiceState.Quarantined, "The store is missing from the database. It must be replaced by one with a new ID.");
 
     public static ExponentialBackoff CreateBackoff() => new(MinRetry, TimeSpan.FromSeconds(2));
 }

@@ -94,7 +94,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
 
     internal static ClusterAnswer NoLeaderResponse(HostedGroup group) =>
         group.Host.IsAlone
-            ? Rejected(ErrorCode.NoQuorum, "The group currently has no leader with a quorum. The change was not started.")
+            ? Rejected(ErrorCode.NoQuorum, "No primary instance is available. The change was not started.")
             : Rejected(ErrorCode.NotLeader);
 
     /// <summary>
@@ -148,7 +148,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
     {
         GroupStatusView view = group.View();
         return view.Members.Count == 0
-            ? Rejected(ErrorCode.NoQuorum, group.Gateway.Notice ?? "No peer of the group is running on this server.")
+            ? Rejected(ErrorCode.NoQuorum, group.Gateway.Notice ?? "This instance has no open store of the group.")
             : new ClusterAnswer { Group = GroupStatusBuilder.Of(view, group.Host.GetSupportedLevels(), group.Host.DescribeAbsent) };
     }
 

@@ -37,8 +37,8 @@ internal static class UpgradeReadinessCheck
             if (silo.Level < level)
             {
                 return silo.Level == 0
-                    ? $"Server {silo.Silo} runs an older version. Upgrade it first."
-                    : $"Server {silo.Silo} supports feature level {silo.Level}, but {level} is required. Upgrade it first.";
+                    ? $"Instance {silo.Silo} runs an older version. Upgrade it first."
+                    : $"Instance {silo.Silo} supports feature level {silo.Level}, but {level} is required. Upgrade it first.";
             }
         }
         return groups.Select(group => GetRejectionReason(level, group)).FirstOrDefault(why => why is not null);

@@ -128,7 +128,7 @@ public sealed partial class SiloGroup
         if (member.Voter && (silo == Options.SiloId || Others is null ? AllRun : Others.RunsAll(silo)))
         {
             return UnreportedPeerStatus.Lost(Others is null
-                ? "The peer is missing from the database and is being replaced."
+                ? "The store is missing from the database and is being replaced."
                 : $"The peer is missing from the database of server {silo}. Replace the peer.");
         }
         return UnreportedPeerStatus.Unknown(

@@ -73,7 +73,7 @@ public sealed partial class SiloGroups
             await Task.Delay(PollInterval, _time, cancellationToken);
         }
         foreach (SiloGroup group in Groups)
-            group.Gateway.Notice = peers.Any(peer => peer.Key.Group == group.Group) ? null : "No peer of the group is running on this server.";
+            group.Gateway.Notice = peers.Any(peer => peer.Key.Group == group.Group) ? null : "This instance has no open store of the group.";
         await RunStoredAsync(peers, cancellationToken);
         foreach (SiloGroup group in Groups)
             group.BeginFirstElection();

@@ -51,6 +51,9 @@ public sealed record GroupStatus(
     /// <summary>The configured silos of the cluster. The list is empty in the embedded host.</summary>
     public IReadOnlyList<SiloStatus> Silos { get; init; } = [];
 
+    /// <summary>Whether the silos are application instances, any of which can take over the only peer.</summary>
+    internal bool IsInApplication { get; init; }
+
     /// <summary>The reason why this silo has no running peer, or <see langword="null"/> if it has one.</summary>
     public string? Notice { get; init; }
 }

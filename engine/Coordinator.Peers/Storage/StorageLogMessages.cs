@@ -24,13 +24,13 @@ internal static partial class StorageLogMessages
 
     // Log this as a warning and let the caller decide whether it is an error. For example, a missing row is normal for
     // a peer that has just left its group.
-    [LoggerMessage(2004, LogLevel.Warning, "Peer {Key} was not activated: {Result}")]
+    [LoggerMessage(2004, LogLevel.Warning, "Store {Key} was not opened: {Result}")]
     public static partial void NotActivated(ILogger log, PeerKey key, ActivationResult result);
 
-    [LoggerMessage(2005, LogLevel.Warning, "Peer {Key} cannot be activated because its database is unavailable: {Reason}")]
+    [LoggerMessage(2005, LogLevel.Warning, "Store {Key} cannot be opened because its database is unavailable: {Reason}")]
     public static partial void ActivationUnavailable(ILogger log, PeerKey key, string reason);
 
-    [LoggerMessage(2006, LogLevel.Warning, "Write {WriteSeq} of peer {Key} in epoch {Epoch} was not stored: {Outcome}")]
+    [LoggerMessage(2006, LogLevel.Warning, "Write {WriteSeq} to store {Key} in epoch {Epoch} was not stored: {Outcome}")]
     public static partial void WriteDidNotMatch(
         ILogger log, PeerKey key, long epoch, long writeSeq, WriteOutcome outcome);
 
@@ -83,11 +83,10 @@ internal static partial class StorageLogMessages
     [LoggerMessage(2021, LogLevel.Warning, "The database server reported a warning: {Warning}. {Hint}")]
     public static partial void ServerWarns(ILogger log, string warning, string hint);
 
-    [LoggerMessage(2015, LogLevel.Warning,
-        "Failed to write chunk {Chunk} of snapshot {SnapshotId} of peer {Key}: {Reason}")]
+    [LoggerMessage(2015, LogLevel.Warning, "Failed to write chunk {Chunk} of snapshot {SnapshotId} of store {Key}: {Reason}")]
     public static partial void ChunkNotWritten(ILogger log, PeerKey key, long snapshotId, int chunk, string reason);
 
-    [LoggerMessage(2016, LogLevel.Warning, "Failed to delete old snapshots of peer {Key}. The next cleanup retries: {Reason}")]
+    [LoggerMessage(2016, LogLevel.Warning, "Failed to delete old snapshots of store {Key}. The next cleanup retries: {Reason}")]
     public static partial void GarbageNotDeleted(ILogger log, PeerKey key, string reason);
 
     [LoggerMessage(2017, LogLevel.Information, "Added peer {Key} with storage ID {StorageId}")]

@@ -140,7 +140,7 @@ internal sealed class CommandResponder(ReplicaContext replica, LogTimeTracker ti
     {
         RawNode raft = replica.Raft;
         _open.DropNotIn((index, term) => raft.TermAt(index) == term, _taken);
-        FailTaken(ErrorCode.OutcomeUnknown, "The leader changed. Another peer may have received the command and could still commit it.");
+        FailTaken(ErrorCode.OutcomeUnknown, "The primary changed. Another instance may have received the command and could still commit it.");
     }
 
     /// <summary>
@@ -157,7 +157,7 @@ internal sealed class CommandResponder(ReplicaContext replica, LogTimeTracker ti
     public void FailOverdue()
     {
         _open.TakeOverdue(replica.NowUs, _taken);
-        FailTaken(ErrorCode.OutcomeUnknown, "The command was not committed by a quorum in time. It may or may not be executed.");
+        FailTaken(ErrorCode.OutcomeUnknown, "The command was not committed in time. It may or may not be executed.");
         FailWaits();
     }
 

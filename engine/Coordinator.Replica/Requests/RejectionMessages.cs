@@ -19,7 +19,7 @@ internal static class RejectionMessages
         ErrorCode.Quarantined => "This replica is quarantined because its storage cannot be trusted.",
         ErrorCode.Stopping => "This replica has stopped.",
         ErrorCode.ReplicaBehind or ErrorCode.RolledBack or ErrorCode.TooManyWatches => ErrorText.Of(code),
-        ErrorCode.NoQuorum => "No quorum confirmed the leader in time.",
-        _ => "This replica is not the leader of the group.",
+        ErrorCode.NoQuorum => "The primary instance could not confirm its role in time.",
+        _ => "This instance is not the primary instance.",
     };
 }

@@ -20,7 +20,7 @@ public sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, str
     /// Returns the message that reports a rollback when the storage is behind the durability marker's position.
     /// </summary>
     public static string Against(StorageMark stored, StorageMark seen) =>
-        $"The database was rolled back: it has activation {stored.Epoch} and write {stored.WriteSeq} of this peer, "
+        $"The database was rolled back: it has activation {stored.Epoch} and write {stored.WriteSeq} of this store, "
         + $"but {Title} records activation {seen.Epoch} and write {seen.WriteSeq}.";
 }
 

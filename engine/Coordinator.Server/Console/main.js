@@ -102,13 +102,14 @@ function problem(error) {
   if (error.status === 401) {
     return note(
       'warn',
-      token.get() ? 'The server rejected your access token: ' : 'The server requires authentication: ',
+      token.get() ? 'Your access token was rejected: ' : 'This page requires authentication: ',
       h('a', { href: link('access') }, 'sign in with an access token'),
       '. ',
       h('small', null, error.message),
     );
   }
-  if (error.code === 'PermissionDenied')
+  // An application's own authorization responds without an error code.
+  if (error.code === 'PermissionDenied' || (error.status === 403 && error.code === 'Unknown'))
     return note('warn', 'You do not have permission to view this page. ', h('a', { href: link('access') }, 'View your permissions'));
   if (error.status === 503) return note('warn', error.message, ' The page retries automatically.');
   return note('bad', error.message);
@@ -119,10 +120,10 @@ function silence(since) {
   const others = otherSilos();
   return note(
     'bad',
-    h('b', null, 'The server is not responding.'),
+    h('b', null, 'The instance is not responding.'),
     since ? ` The page shows data from ${timeOf(since)} and retries automatically. ` : ' The page retries automatically. ',
     others.length > 0 && [
-      'Try another server: ',
+      'Try another instance: ',
       joined(others.map(silo => h('a', { key: silo.silo, href: new URL(location.hash, silo.url).href }, silo.silo))),
       '.',
     ],

@@ -21,7 +21,8 @@ internal static class AccessCommands
         Command get = new("get", "Prints the policy in the format that \"access put\" accepts.");
         get.SetAction(async (parsed, cancelled) =>
         {
-            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            using ApiClient api = GlobalOptions.OpenApi(parsed, client);
             JsonObject policy = await api.GetAsync(Path, cancelled);
             Console.WriteLine(CommandOutputWriter.IsJson(parsed) ? policy.ToJsonString() : policy.ToJsonString(Indented));
             return ExitCode.Done;
@@ -54,7 +55,8 @@ internal static class AccessCommands
             {
                 throw new FormatException($"{path} is not valid JSON: {e.Message}", e);
             }
-            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            using ApiClient api = GlobalOptions.OpenApi(parsed, client);
             JsonObject response = await api.RequestAsync(HttpMethod.Put, Path, policy, isRepeatable: false, cancelled);
             // The server treats a missing "enabled" as true.
             bool isEnabled = policy?["enabled"]?.GetValue<bool>() ?? true;
@@ -72,7 +74,8 @@ internal static class AccessCommands
         Command me = new("me", "Shows your identity and permissions.");
         me.SetAction(async (parsed, cancelled) =>
         {
-            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            using ApiClient api = GlobalOptions.OpenApi(parsed, client);
             JsonObject caller = await api.GetAsync($"{Path}/me", cancelled);
             if (CommandOutputWriter.IsJson(parsed))
             {
@@ -104,9 +107,9 @@ internal static class AccessCommands
     /// Returns the name prefixes for which the caller has any permission. The list is in ordinal order, so "a/" comes
     /// before "a/b/". An empty string stands for all names.
     /// </summary>
-    public static async Task<string[]> GrantedPrefixesAsync(ParseResult parsed, CancellationToken cancelled)
+    public static async Task<string[]> GrantedPrefixesAsync(ParseResult parsed, CoordinatorClient client, CancellationToken cancelled)
     {
-        using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
+        using ApiClient api = GlobalOptions.OpenApi(parsed, client);
         JsonObject caller;
         try
         {

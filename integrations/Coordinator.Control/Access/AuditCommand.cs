@@ -31,7 +31,8 @@ internal static class AuditCommand
         };
         audit.SetAction(async (parsed, cancelled) =>
         {
-            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            using ApiClient api = GlobalOptions.OpenApi(parsed, client);
             if (parsed.GetValue(rejections))
             {
                 JsonObject response = await api.GetAsync("/v1/audit/refusals", cancelled);
@@ -40,7 +41,6 @@ internal static class AuditCommand
                     one => [Text(one, "caller"), Text(one, "address"), Text(one, "what"), Text(one, "code"), Text(one, "count"), Text(one, "lastAt")]);
                 return ExitCode.Done;
             }
-            await using CoordinatorClient client = GlobalOptions.Open(parsed);
             int[] groups = parsed.GetValue(ClusterCommands.Group) is { } only
                 ? [only]
                 : [.. Enumerable.Range(0, await client.Cluster.CountGroupsAsync(cancelled))];
@@ -62,7 +62,7 @@ internal static class AuditCommand
             Write(parsed, changes, ["group", "record", "time", "who", "from", "action", "name", "version", "revision"], change =>
             [
                 Text(change, "group"), Text(change, "number"), HumanTimeFormat.OfJson(change["at"]),
-                string.Join(", ", new[] { Text(change, "caller"), Text(change, "sessionMetadata") }.Where(who => who.Length > 0)),
+                CallerText.Of(Text(change, "caller"), ", ", Text(change, "sessionMetadata")),
                 Text(change, "address"), Text(change, "action"), Text(change, "name"), VersionsOf(change), Text(change, "revision"),
             ]);
             return ExitCode.Done;

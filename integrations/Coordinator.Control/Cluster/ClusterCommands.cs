@@ -21,13 +21,15 @@ internal static class ClusterCommands
     {
         Command status =
             new("status",
-                "Shows each group's peers, leader and fault tolerance, and each server's version and warnings. "
-                + "Exits with code 1 if a group has no leader or cannot tolerate another failure.");
+                "Shows whether the cluster is available, and each instance's role, version and warnings. "
+                + "Exits with code 1 if the cluster is unavailable, or if dedicated servers cannot tolerate another failure.");
         status.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            JsonObject reported = await ReadStatusAsync(parsed, client, cancelled);
+            if (!CommandOutputWriter.IsJson(parsed) && (bool?)reported["inApplication"] == true)
+                return await ApplicationStatusPrinter.WriteAsync(client, reported, cancelled) ? ExitCode.Done : ExitCode.No;
             List<GroupInfo> groups = await ReadAsync(client, null, cancelled);
-            JsonObject reported = await ReadStatusAsync(parsed, cancelled);
             if (CommandOutputWriter.IsJson(parsed))
                 groups.ForEach(group => CommandOutputWriter.WriteJson(JsonOf(group, reported)));
             else
@@ -59,7 +61,7 @@ internal static class ClusterCommands
                 : null;
             CommandOutputWriter.WriteTable(["session", "group", "who", "age", "expires in", "locks", "waits for"], all.Select(session => (IReadOnlyList<string>)
             [
-                Number(session.Id), Number(session.Group), session.Caller.Length > 0 ? $"{session.Caller}: {session.Metadata}" : session.Metadata,
+                Number(session.Id), Number(session.Group), CallerText.Of(session.Caller, ": ", session.Metadata),
                 CommandLineDurationFormat.Format(session.Age), CommandLineDurationFormat.Format(session.Remaining), string.Join(", ", session.Held),
                 WaitsOf(session, sessionWaits),
             ]));
@@ -77,7 +79,7 @@ internal static class ClusterCommands
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             // Read the status before the leadership transfer. Otherwise, a failed status read would make the command
             // report an error even though the transfer succeeded.
-            JsonObject status = await ReadStatusAsync(parsed, cancelled);
+            JsonObject status = await ReadStatusAsync(parsed, client, cancelled);
             GroupInfo group = await client.Cluster.TransferLeadershipAsync(parsed.GetValue(peer), parsed.GetValue(Group) ?? 0, cancelled);
             if (CommandOutputWriter.IsJson(parsed))
                 CommandOutputWriter.WriteJson(JsonOf(group, status));
@@ -141,12 +143,9 @@ internal static class ClusterCommands
     /// Reads /v1/status for details that group descriptions lack: which server runs each peer, and how many PostgreSQL
     /// servers can fail.
     /// </summary>
-    public static async Task<JsonObject> ReadStatusAsync(ParseResult parsed, CancellationToken cancelled)
+    public static async Task<JsonObject> ReadStatusAsync(ParseResult parsed, CoordinatorClient client, CancellationToken cancelled)
     {
-        // A connection through the database has no HTTP interface.
-        if (GlobalOptions.DatabaseOf(parsed) is not null)
-            return new JsonObject { ["groups"] = new JsonArray() };
-        using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
+        using ApiClient api = GlobalOptions.OpenApi(parsed, client);
         return await api.GetAsync("/v1/status", cancelled);
     }
 

@@ -52,15 +52,8 @@ internal static class EndGracePeriodCommand
         {
             if (!parsed.GetValue(stopped))
                 throw new ArgumentException(Risk);
-            if (GlobalOptions.DatabaseOf(parsed) is { } database)
-            {
-                await SessionlessCommandSender.SendAsync(
-                    database, new() { EndHoldBack = new() }, parsed.GetValue(ClusterCommands.Group), GlobalOptions.OptionsOf(parsed),
-                    group => Report(parsed, group, new JsonObject { ["group"] = group, ["grants"] = true }), cancelled);
-                return ExitCode.Done;
-            }
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
+            using ApiClient api = GlobalOptions.OpenApi(parsed, client);
             foreach (GroupInfo group in await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled))
             {
                 JsonObject response = await api.RequestAsync(

@@ -4,6 +4,8 @@ using Coordinator.Client;
 using Coordinator.Grains.Recovery;
 using Coordinator.Installation.Operator;
 using Coordinator.Peers.Startup;
+using Coordinator.Replica.State;
+using Coordinator.Server.Instances;
 
 namespace Coordinator.Control;
 
@@ -95,12 +97,14 @@ internal static class OperatorCommands
         Argument<string> path = new("file") { Description = "The file to create. With --all, the folder to create." };
         Option<bool> all = new("--all") { Description = "Saves all groups, one file per group." };
         Command save = new("save",
-            "Downloads a group's complete state from a server that hosts one of its peers, and verifies the file.") { path, ClusterCommands.Group, all };
+            "Saves a group's complete state, and verifies the file.") { path, ClusterCommands.Group, all };
         save.SetAction(async (parsed, cancelled) =>
         {
             int? group = parsed.GetValue(ClusterCommands.Group);
             if (parsed.GetValue(all) && group is not null)
                 throw new ArgumentException("--all and --group cannot be used together.");
+            if (DatabaseOption.ConnectionStringOf(parsed) is { } database)
+                return await SaveStoredAsync(parsed, database, parsed.GetRequiredValue(path), parsed.GetValue(all) ? null : group ?? 0, cancelled);
             CoordinatorClientOptions options = GlobalOptions.OptionsOf(parsed);
             bool isCompleted = false;
             for (int i = 0; ; i++)
@@ -127,6 +131,22 @@ internal static class OperatorCommands
             }
         });
         return save;
+    }
+
+    private static async Task<int> SaveStoredAsync(ParseResult parsed, string database, string path, int? group, CancellationToken cancelled)
+    {
+        CoordinationState[] states = await CoordctlDatabaseConnection.ReadStatesAsync(database, cancelled);
+        if (states[0].Membership.ClusterId == Guid.Empty)
+            throw new ArgumentException(DatabaseOption.NoCluster);
+        // A database with only some of the voters can lack committed changes.
+        if (states.Any(state => state.Membership.Peers.Count > 1))
+            throw new ArgumentException("This cluster stores several copies of its data. Save its snapshot with --endpoint.");
+        if (Contracts.GroupRules.Check(group ?? 0, states.Length) is { } problem)
+            throw new ArgumentException(problem.Message);
+        await SnapshotSaveCommand.SaveAsync(path, group, states, shows: !CommandOutputWriter.IsJson(parsed), cancelled);
+        if (CommandOutputWriter.IsJson(parsed))
+            SnapshotOutput.Write(path);
+        return ExitCode.Done;
     }
 
     private static Command Show()

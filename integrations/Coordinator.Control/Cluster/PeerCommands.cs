@@ -14,7 +14,7 @@ internal static class PeerCommands
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             List<GroupInfo> groups = await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled);
-            JsonObject status = await ClusterCommands.ReadStatusAsync(parsed, cancelled);
+            JsonObject status = await ClusterCommands.ReadStatusAsync(parsed, client, cancelled);
             if (CommandOutputWriter.IsJson(parsed))
             {
                 groups.ForEach(group => group.Peers.ToList()

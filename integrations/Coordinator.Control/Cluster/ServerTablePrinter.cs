@@ -38,7 +38,7 @@ internal static class ServerTablePrinter
     private static IEnumerable<string> WarningsOf(string silo, JsonNode reported) =>
         (reported["warnings"]?.AsArray() ?? []).Select(warning => $"{silo}{warning!["code"]}: {warning["detail"]}");
 
-    private static string ProgramOf(JsonNode reported)
+    public static string ProgramOf(JsonNode reported)
     {
         string[] parts = $"{reported["program"]}".Split('+', 2);
         return parts is [var version, var commit] ? $"{version}+{commit[..Math.Min(MaxCommit, commit.Length)]}" : parts[0];

@@ -30,6 +30,9 @@ internal static class NameCompletionProvider
         using CancellationTokenSource timeout = new(WaitTimeout);
         try
         {
+            // A connection through the database takes longer to open than a shell can wait.
+            if (DatabaseOption.ConnectionStringOf(context.ParseResult) is not null)
+                return [];
             await using CoordinatorClient client = GlobalOptions.Open(context.ParseResult);
             return await names(client, context.WordToComplete, timeout.Token).Take(MaxNames).ToListAsync(timeout.Token);
         }

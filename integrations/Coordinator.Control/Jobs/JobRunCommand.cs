@@ -49,8 +49,8 @@ internal static class JobRunCommand
             "The delay before the first retry. It doubles for each further retry, up to one day. The default is 1 minute.");
         Option<TimeSpan?> limit =
             CommandLineDurationFormat.Option("--time-limit", "The time after which the command receives SIGTERM and counts as failed.", "30m or 2h");
-        Option<TimeSpan?> ttl =
-            CommandLineDurationFormat.Option("--ttl", "How long this machine keeps the run if it loses its connection. The default is 10 seconds.");
+        Option<TimeSpan?> ttl = CommandLineDurationFormat.Option(
+            "--ttl", "How long this machine keeps the run if it loses its connection. The default is 10 seconds, or 1 minute with --database.");
         Option<bool> now = new("--now") { Description = "Runs the job once now, outside the schedule." };
         Option<bool> restore = new("--restore") { Description = "Restores this schedule if another schedule has replaced it." };
         Option<bool> verbose = new("--verbose")

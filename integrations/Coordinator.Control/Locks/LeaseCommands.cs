@@ -31,7 +31,8 @@ internal static class LeaseCommands
         acquire.SetAction(async (parsed, cancelled) =>
         {
             // Use HTTP, because the .NET client releases its leases when it is disposed.
-            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            using ApiClient api = GlobalOptions.OpenApi(parsed, client);
             JsonObject body = new()
             {
                 ["owner"] = parsed.GetRequiredValue(owner),

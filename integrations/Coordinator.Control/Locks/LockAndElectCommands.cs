@@ -122,7 +122,7 @@ internal static class LockAndElectCommands
             CommandLineDurationFormat.Option("--wait", "How long to wait for the lock or leadership. 0 tries once. By default, there is no limit.");
 
         public Option<TimeSpan?> Ttl { get; } = CommandLineDurationFormat.Option("--ttl",
-            "How long the lock or leadership stays held if this machine loses its connection. The default is 10 seconds.");
+            "How long the lock or leadership stays held if this machine loses its connection. The default is 10 seconds, or 1 minute with --database.");
 
         public Option<string> Label { get; } = new("--label")
         {

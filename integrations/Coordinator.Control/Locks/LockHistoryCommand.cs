@@ -49,7 +49,7 @@ internal static class LockHistoryCommand
                 + TimeOptionFactory.Query("at", TimeOptionFactory.Read(parsed, at)) + TimeOptionFactory.Query("from", TimeOptionFactory.Read(parsed, since))
                 + TimeOptionFactory.Query("to", TimeOptionFactory.Read(parsed, until));
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            using ServerHttpApiClient api = GlobalOptions.OpenHttp(parsed);
+            using ApiClient api = GlobalOptions.OpenApi(parsed, client);
             int[] groups = wanted.Length > 0 ? [await client.Cluster.GroupOfAsync(wanted, cancelled)]
                 : parsed.GetValue(ClusterCommands.Group) is { } only ? [only]
                 : [.. Enumerable.Range(0, await client.Cluster.CountGroupsAsync(cancelled))];
@@ -74,7 +74,9 @@ internal static class LockHistoryCommand
     {
         string session = Text("sessionId") is { Length: > 0 } id ? $"session {id}" : "";
         string who = string.Join(", ", new[] { Text("sessionMetadata"), Text("label"), Text("owner"), session }.Where(part => part.Length > 0));
-        string end = Text("end") == "forced" ? $"force-released by {(Text("endedBy") is { Length: > 0 } by ? by : "an anonymous caller")}" : Ends[Text("end")];
+        string end = Text("end") == "forced"
+            ? $"force-released by {(Text("endedBy") is { Length: > 0 } by ? CallerText.Of(by) : "an anonymous caller")}"
+            : Ends[Text("end")];
         return [Text("name"), Text("kind"), who, HumanTimeFormat.OfJson(holding["from"]), HumanTimeFormat.OfJson(holding["to"]), end, Text("token")];
 
         string Text(string member) => holding[member]?.ToString() ?? "";

@@ -160,7 +160,8 @@ internal static class LockInspectionCommands
                 // may still be allowed to see a resource that the session waits for.
                 if (await client.Sessions.DescribeAsync(holder.SessionId, group, cancelled) is { Waiting: 0 })
                     continue;
-                sessionWaits ??= await PendingAcquiresBySession.ReadAsync(client, await AccessCommands.GrantedPrefixesAsync(parsed, cancelled), cancelled);
+                sessionWaits ??= await PendingAcquiresBySession.ReadAsync(
+                    client, await AccessCommands.GrantedPrefixesAsync(parsed, client, cancelled), cancelled);
                 HoldingDescription[] next = [.. sessionWaits.By(group, holder.SessionId)];
                 isMoreHidden |= next.Length == 0 && !sessionWaits.IsAll;
                 semaphores.UnionWith(next.Where(other => other.Kind == HoldingKind.Semaphore).Select(other => other.Name));

@@ -131,7 +131,7 @@ internal static class ChangeListCommand
             hasAuthors ? [time, revision, version, value, who] : [time, revision, version, value];
         CommandOutputWriter.WriteTable(Row("time", "revision", "version", "value", "who"), changes.Select(change => Row(
             change.At is { } time ? HumanTimeFormat.Format(time) : "", Number(change.Revision), Number(change.Now?.Version),
-            change.Now?.Listed ?? (change.Lost is true ? ConfigChangeOutput.NotRetained : "(deleted)"), change.Author ?? "")));
+            change.Now?.Listed ?? (change.Lost is true ? ConfigChangeOutput.NotRetained : "(deleted)"), CallerText.Of(change.Author ?? ""))));
     }
 
     /// <summary>Prints each revision as a heading and a diff, because a table of keys and values is too wide.</summary>
@@ -140,7 +140,7 @@ internal static class ChangeListCommand
         foreach (IGrouping<long?, ConfigChangeOutput> revision in changes.GroupBy(change => change.Revision))
         {
             string time = revision.First().At is { } at ? $" at {HumanTimeFormat.Format(at)}" : "";
-            string author = revision.FirstOrDefault(change => change.Author is not null) is { } known ? $" by {known.Author}" : "";
+            string author = revision.FirstOrDefault(change => change.Author is not null) is { } known ? $" by {CallerText.Of(known.Author!)}" : "";
             Console.WriteLine(CommandOutputWriter.Printable($"revision {Number(revision.Key)}{time}{author}"));
             foreach (ConfigChangeOutput change in revision)
             {

@@ -40,7 +40,7 @@ internal static class ConfigCommands
         RetentionCommand.Build(), ImportExportCommands.Import(), ImportExportCommands.Export(),
         RolloutCommands.RollOut("rollout"), RolloutCommands.Publish(), RolloutCommands.Drop(), RolloutCommands.List("rollouts"),
         RolloutCommands.Instances(), RolloutCommands.RollOut("release", isHidden: true), RolloutCommands.List("releases", isHidden: true),
-        GlobalOptions.Database, GlobalOptions.KeyFile,
+        GlobalOptions.KeyFile,
     };
 
     /// <summary>

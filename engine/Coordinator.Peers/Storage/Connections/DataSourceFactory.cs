@@ -29,7 +29,7 @@ internal static class DataSourceFactory
         if (options.Login is null && settings.Host.Contains(',', StringComparison.Ordinal))
         {
             throw new DatabaseRefusedException(
-                $"The connection string specifies several hosts ({settings.Host}), but a peer's state must be stored on a single PostgreSQL server.");
+                $"The connection string specifies several hosts ({settings.Host}), but the data must be stored on a single PostgreSQL server.");
         }
         if (RemoveMultiplexing(settings) && options.Login is null)
             throw new DatabaseRefusedException("Multiplexing is not supported. Remove it from the connection string.");

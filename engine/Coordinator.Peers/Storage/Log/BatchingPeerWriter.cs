@@ -258,7 +258,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             else if (last.Generation == Broken)
                 throw new NpgsqlException("The database connection was lost after the previous write.");
             else if (last.Generation != generation)
-                throw new DatabaseRefusedException($"The database became read-only after peer {write.Key} was activated.");
+                throw new DatabaseRefusedException($"The database became read-only after store {write.Key} was opened.");
         }
     }
 

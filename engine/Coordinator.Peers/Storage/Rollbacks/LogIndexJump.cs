@@ -74,8 +74,8 @@ internal static class LogIndexJump
         if (!isStored || await database.WriteAsync(write) != WriteOutcome.Committed)
         {
             if ((await database.ReadEpochAsync(loaded.Key))?.EpochOf(loaded.Key) > loaded.Epoch)
-                throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");
-            throw new IOException("The database did not confirm the peer's new log index.");
+                throw new GroupStartException($"Store {loaded.Key} was taken over by another instance.");
+            throw new IOException("The database did not confirm the new log index.");
         }
         await database.DeleteSnapshotsExceptAsync(loaded.Key, pointer, cancellationToken);
         return jumped;

@@ -50,7 +50,7 @@ internal static class PreviousStorageDetector
         return StorageVerdictPolicy.Decide(evidence) switch
         {
             { Action: not StorageAction.Refuse } => null,
-            { Cause: StorageChange.Emptied } => $"The database is empty, but {markers} show that this server's peers were stored before. "
+            { Cause: StorageChange.Emptied } => $"The database is empty, but {markers} show that this instance has stored data before. "
                 + $"The database was emptied or is the wrong one. {RecoveryAdvice} To restore a backup, use --restore.",
             _ => $"The database contains cluster {evidence.Found}, but {markers} belong to a different cluster. "
                 + (evidence.Known is { } known ? $"The database previously contained cluster {known}. " : "") + RecoveryAdvice,

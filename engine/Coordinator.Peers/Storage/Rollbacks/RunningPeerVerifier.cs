@@ -83,7 +83,7 @@ internal sealed class RunningPeerVerifier(PeerKey key, PeerDatabase database, ID
             return null;
         // A recovery raises the epoch. The peer's own reactivation does too, and then records the identity itself.
         if (stored.Epoch > own.Epoch)
-            return stored.StorageId == own.StorageId ? null : new PeerLoopInput.Halt(ServiceState.Stopped, "Another server has replaced the peer's storage.");
+            return stored.StorageId == own.StorageId ? null : new PeerLoopInput.Halt(ServiceState.Stopped, "Another instance has replaced the stored data.");
         if (stored.StorageId != own.StorageId || !stored.Covers(own))
             return new PeerLoopInput.RolledBack(StorageWitness.Against(stored, own));
         StorageWitness verified = recorded with { Moment = found.Moment };

@@ -44,7 +44,7 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new GroupStartException($"Peer {key} cannot start until its durability marker is writable. {rollback} {e.Message}");
+            throw new GroupStartException($"Store {key} cannot be opened until its durability marker is writable. {rollback} {e.Message}");
         }
         return reading with { Known = known };
     }
@@ -167,6 +167,6 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
                 await _reader.Recoveries.RecordAsync(peer.Key, new StorageMark(peer.StorageId, peer.SnapshotIndex, 0), known: null, cancellationToken);
         }
         if (!isRecovered && peers.Count == 1)
-            throw new GroupStartException($"Peer {loaded.Key} was taken over by another server.");
+            throw new GroupStartException($"Store {loaded.Key} was taken over by another instance.");
     }
 }

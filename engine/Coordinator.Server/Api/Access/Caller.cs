@@ -27,18 +27,25 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     /// </summary>
     public static readonly Caller Orleans = new(new Identity { Name = "orleans" });
 
-    /// <summary>
-    /// The caller that represents an application that hosts the cluster, and tools that have its database credentials.
-    /// It has the permissions of <see cref="Orleans"/>.
-    /// </summary>
-    public static readonly Caller Application = new(Orleans.Identity);
-
     private const int MaxClientLength = 128;
 
     /// <summary>
     /// Whether rollouts show the client's own name, because the identity says nothing about the client.
     /// </summary>
-    public bool UsesClientName => identity.Name.Length == 0 || this == Application;
+    public bool UsesClientName => identity.Name.Length == 0 || IsApplication;
+
+    /// <summary>
+    /// Whether the caller is the application that hosts the cluster, or a tool that has its database credentials. Such
+    /// a caller has the identity of <see cref="Orleans"/>, and is trusted to name itself in <see cref="Client"/>.
+    /// </summary>
+    public bool IsApplication { get; private init; }
+
+    /// <summary>The name of a signed-in user who has no identity, because the sign-in lacks a name claim.</summary>
+    public string? User { get; init; }
+
+    /// <summary>The name that people read in the record of a forced release. It grants no permissions.</summary>
+    public string DisplayName => AccessRules.RecordedName(
+        (IsApplication ? Client : User) is { Length: > 0 } name ? new Identity { Name = name } : identity);
 
     /// <summary>The caller's identity. It is shared by all requests of the caller and must not be modified.</summary>
     public Identity Identity => identity;
@@ -58,6 +65,9 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     public (ErrorCode Code, string Message)? WriteRejection => IsReadOnly ? (ErrorCode.PermissionDenied, ReadOnly) : null;
 
     public bool NeverExpires => isStillGood is null;
+
+    /// <summary>Creates the caller of one connection of the hosting application.</summary>
+    public static Caller OfApplication() => new(Orleans.Identity) { IsApplication = true };
 
     public Task<bool> IsStillValidAsync(CancellationToken abandoned) =>
         isStillGood is null ? Task.FromResult(true) : isStillGood(abandoned);

@@ -39,6 +39,8 @@ internal sealed class ValidatingGateway(
 
     public IReadOnlyList<GroupGateway> Gateways => gateways;
 
+    public ClusterStatusReader Status => field ??= new(gateways, options.Secrets);
+
     /// <summary>
     /// Returns whether the configuration key is secret. The value of a secret key is returned only to a caller that
     /// requests that exact key.
@@ -78,7 +80,7 @@ internal sealed class ValidatingGateway(
     {
         // Overwrite the caller name and identity that the client sent, because a client must not choose its own
         // identity.
-        command.Caller = AccessRules.RecordedName(caller.Identity);
+        command.Caller = command.ForceRelease is null ? AccessRules.RecordedName(caller.Identity) : caller.DisplayName;
         command.Identity = caller.Identity;
         // Describe the client only in commands that the audit log can record, to keep frequent log entries small.
         command.Client = command is { SessionId: 0, CreateSession: null, AcquireLease: null, RenewLease: null, ReleaseLease: null } ? caller.Client : "";
@@ -388,6 +390,7 @@ internal sealed class ValidatingGateway(
                 ?? (isCounted ? quota?.Take(caller, request.RequestCase) : null)),
         async group => request.ReportInstance is not null || request.FindInstances is not null
             ? await RequestInstancesAsync(group, request, caller, abandoned)
+            : request.Describe is { StatusOnly: true } ? await Status.DescribeAsync()
             : request.RequestCase != ClusterRequest.RequestOneofCase.Describe
                 && await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
                     ? new ClusterAnswer

@@ -33,7 +33,7 @@ internal sealed class HttpRouter(
         .. new GroupAdminEndpoints(gateway, options).Routes,
         .. new SnapshotEndpoints(gateway, snapshots).Routes,
         .. new SummaryEndpoints(gateway).Routes,
-        .. new StatusEndpoints(gateway, new UnencryptedSecretCounter(gateway.Gateways, options.Secrets)).Routes,
+        .. new StatusEndpoints(gateway).Routes,
         .. MetricsEndpoints.Routes,
     ]);
 

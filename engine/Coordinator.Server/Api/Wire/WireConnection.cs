@@ -130,6 +130,8 @@ internal sealed class WireConnection : IDisposable
         if (ResourceName.LabelProblem(frame.Hello.ClientName) is { } problem)
             return new FramingError(ErrorCode.InvalidRequest, $"The client name is invalid: {problem}");
         _settings.Logger.WireOpened(_id, frame.Hello.ClientName);
+        if (_caller.IsApplication)
+            _caller.Client = frame.Hello.ClientName;
         // This connection has passed the same authentication as /v1/status, which also names the databases.
         Welcome welcome = _settings.Gateway.Gateways.FirstOrDefault(group => !group.IsReady)?.FindOutage() is { } outage
             ? new Welcome(_settings.Welcome) { Outage = outage }

@@ -66,8 +66,8 @@ export async function call(method, path, { query, body, headers: extra, signal, 
     throw new Refusal(
       'Unreachable',
       method === 'GET'
-        ? 'The server is not responding.'
-        : 'The server is not responding. The operation may or may not have been applied. Check the result before you retry.',
+        ? 'The instance is not responding.'
+        : 'The instance is not responding. The operation may or may not have been applied. Check the result before you retry.',
     );
   } finally {
     clearTimeout(timer);
@@ -106,7 +106,7 @@ async function getConfirmed(path, query, signal) {
   try {
     return await call('GET', path, { query, signal: patience.signal });
   } catch (error) {
-    throw patience.signal.aborted && !signal?.aborted ? new Refusal('NoQuorum', 'The cluster has no quorum.', 503) : error;
+    throw patience.signal.aborted && !signal?.aborted ? new Refusal('NoQuorum', 'The cluster is unavailable.', 503) : error;
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener('abort', leave);

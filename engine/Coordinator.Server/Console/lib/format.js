@@ -57,3 +57,6 @@ export const plural = (count, one, many = `${one}s`) => `${number(count)} ${coun
 /** Shortens text by removing its middle, where long names differ least. */
 export const shorten = (text, max) =>
   text.length <= max ? text : `${text.slice(0, Math.ceil(max / 2) - 1)}…${text.slice(text.length - Math.floor(max / 2))}`;
+
+/** Names a caller for people. All instances of an application share the identity "orleans", and differ in `client`. */
+export const callerName = (identity, client) => (identity === 'orleans' ? client || 'the application' : identity || client);

@@ -25,7 +25,7 @@ export function learn() {
     })
     .then(answer => {
       me = answer;
-      if (me.enabled === undefined) throw new Refusal('Starting', 'The server cannot determine your permissions yet.', 503);
+      if (me.enabled === undefined) throw new Refusal('Starting', 'The instance cannot determine your permissions yet.', 503);
       return me;
     });
   return learning;

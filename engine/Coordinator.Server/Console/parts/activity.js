@@ -57,7 +57,7 @@ export function createActivity(redraw) {
         'div',
         { class: 'heading' },
         h('h2', null, 'Activity'),
-        since > times[0] && h('small', null, `Since ${timeOf(since)}, when the server loaded a snapshot`),
+        since > times[0] && h('small', null, `Since ${timeOf(since)}, when the instance loaded a snapshot`),
         h(
           'div',
           { class: 'ranges', role: 'group', 'aria-label': 'Time range' },

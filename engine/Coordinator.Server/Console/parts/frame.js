@@ -41,7 +41,7 @@ export function frame({ live, section }, ...contents) {
         h('kbd', { 'aria-hidden': 'true' }, '/'),
       ),
       status(live),
-      h('a', { class: 'me', href: link('access') }, caller()?.identity || (caller()?.enabled ? 'Sign in' : 'Access')),
+      h('a', { class: 'me', href: link('access') }, caller()?.identity || caller()?.user || (caller()?.enabled ? 'Sign in' : 'Access')),
     ),
     h(
       'nav',
@@ -58,7 +58,7 @@ function status(live) {
   const [tone, text] = live.lostAt
     ? ['bad', `Not live for ${duration(Math.max(1, Math.round((Date.now() - live.lostAt) / 1000)))}`]
     : live.isWithoutQuorum
-      ? ['warn', 'No quorum: data may be stale']
+      ? ['warn', 'Cluster unavailable: data may be stale']
       : live.isLoading
         ? ['plain', 'Connecting']
         : live.isOnce

@@ -37,7 +37,7 @@ export const groupsToAsk = (groups, chosen) =>
  * Returns the session count of a group from /v1/status, or null if the queried server hosts no peer of the group. A
  * group with a local peer is never at revision 0.
  */
-export const sessionsOf = group => (group.revision === 0 && group.sessions === 0 ? null : group.sessions);
+const sessionsOf = group => (group.revision === 0 && group.sessions === 0 ? null : group.sessions);
 
 /**
  * Returns the groups from /v1/status that may have sessions, or null if there are too many to query individually. The

@@ -1,7 +1,7 @@
 // The table of previous holders.
 
 import { h } from '../lib/dom.js';
-import { duration } from '../lib/format.js';
+import { callerName, duration } from '../lib/format.js';
 import { table } from './table.js';
 import { index, kindTag, label, resourceLink, when } from './words.js';
 
@@ -31,7 +31,7 @@ export const pastHoldings = (items, isOfOne, empty) =>
         when(item.from),
         when(item.to),
         spanOf(item),
-        item.end === 'forced' ? `force-released by ${item.endedBy || 'an anonymous caller'}` : ENDS[item.end],
+        item.end === 'forced' ? `force-released by ${callerName(item.endedBy) || 'an anonymous caller'}` : ENDS[item.end],
         index(item.token),
       ],
     })),

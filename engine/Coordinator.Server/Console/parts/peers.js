@@ -24,25 +24,29 @@ export const toneOf = group =>
 /** Describes the grace period after a restore. */
 export const heldBack = (until, grants = 'locks') => `The cluster was restored, so no ${grants} are granted until ${moment(until)}.`;
 
+const copiesOf = group => `${group.votersCaughtUp} of ${group.voters} copies of the data ${group.votersCaughtUp === 1 ? 'is' : 'are'} up to date`;
+
 export function verdictOf(group) {
-  const peers = `${group.votersCaughtUp} of ${plural(group.voters, 'voter')} ${group.voters === 1 ? 'has' : 'have'} caught up`;
-  if (group.leader === null) return `No leader: requests wait or are rejected. ${peers}.`;
-  if (group.grantsHeldBackUntil) return `${heldBack(group.grantsHeldBackUntil)} ${peers}.`;
-  if (group.leasesHeldBackUntil) return `${heldBack(group.leasesHeldBackUntil, 'leases')} ${peers}.`;
-  if (group.voters === 1) return 'The group has a single peer. If that peer fails, the group is unavailable until it recovers.';
-  if (spareVoters(group) === 0) return `One more failure makes the group unavailable: ${peers}.`;
+  const copies = group.voters > 1 ? ` ${copiesOf(group)}.` : '';
+  if (toneOf(group) === 'bad') return `No primary instance is available, so requests wait or are rejected.${copies}`;
+  if (group.grantsHeldBackUntil) return heldBack(group.grantsHeldBackUntil) + copies;
+  if (group.leasesHeldBackUntil) return heldBack(group.leasesHeldBackUntil, 'leases') + copies;
+  if (group.voters === 1) return ONE_COPY;
+  if (spareVoters(group) === 0) return `One more failure makes the group unavailable: ${copiesOf(group)}.`;
   return `Healthy. ${spareOf(group)}`;
 }
 
+export const ONE_COPY = 'The data has a single copy, so requests need its database and a primary instance.';
+
 /** Describes how many failures a healthy group tolerates. */
 export const spareOf = group =>
-  `The group tolerates ${plural(spareVoters(group), 'peer failure')}. ${group.votersCaughtUp} of ${plural(group.voters, 'voter')} have caught up.` +
-  (group.limitedBy ? ` It tolerates ${plural(group.failuresTolerated, 'machine or database failure')}. ${group.limitedBy}` : '');
+  `${copiesOf(group)}, and ${spareVoters(group)} can fail.` +
+  (group.limitedBy ? ` The group tolerates ${plural(group.failuresTolerated, 'machine or database failure')}.` : '');
 
 export const peersTable = (group, actionsOf) =>
   table(
     `Peers of group ${group.group}`,
-    ['Peer', 'State', 'Location', '#Lag', ...(actionsOf ? [''] : [])],
+    ['Peer', 'State', 'Location', '#Lag', ''],
     group.peers.map(peer => ({
       key: peer.peer,
       cells: [
@@ -54,7 +58,7 @@ export const peersTable = (group, actionsOf) =>
         ],
         [peer.silo && h('span', { class: 'who' }, peer.silo), peer.database && h('small', null, ` ${peer.database}`)],
         lagOf(group, peer),
-        ...(actionsOf ? [h('span', { class: 'actions' }, actionsOf(peer))] : []),
+        h('span', { class: 'actions' }, actionsOf(peer)),
       ],
     })),
     'This server knows of no peers.',

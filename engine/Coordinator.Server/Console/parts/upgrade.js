@@ -10,7 +10,7 @@ export const upgradeOffer = ({ level, possible, warning }) =>
   h(
     'div',
     { class: 'actions' },
-    `All servers support feature level ${possible}. The cluster stays at level ${level} until you confirm the upgrade.`,
+    `All instances support feature level ${possible}. The cluster stays at level ${level} until you confirm the upgrade.`,
     button('Confirm upgrade…', () => confirm(level, possible, warning), { lacks: lacks(mayChangeCluster(), 'administer') }),
   );
 
@@ -21,7 +21,7 @@ const confirm = (level, possible, warning) =>
       'ul',
       null,
       h('li', null, `All groups start to use the features added since level ${level}. No locks, sessions or data are lost.`),
-      h('li', null, h('b', null, 'This cannot be undone.'), ' Servers that run the previous version can no longer host the groups.'),
+      h('li', null, h('b', null, 'This cannot be undone.'), ' Instances that run the previous version can no longer run the cluster.'),
       warning && h('li', null, warning),
     ),
     confirm: 'Confirm upgrade',

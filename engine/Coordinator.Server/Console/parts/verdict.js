@@ -4,7 +4,8 @@ import { h } from '../lib/dom.js';
 import { number, plural, shorten } from '../lib/format.js';
 import { link } from '../lib/router.js';
 import { otherSilos } from '../lib/silos.js';
-import { spareOf, toneOf, verdictOf } from './peers.js';
+import { describeStandby } from './instances.js';
+import { ONE_COPY, spareOf, toneOf, verdictOf } from './peers.js';
 import { failingOf, stoppedOf, unownedOf } from './tiles.js';
 
 const SHOWN = 5,
@@ -16,11 +17,12 @@ export const unknownVerdict = () =>
     'section',
     { class: 'verdict unknown', 'aria-label': 'Status' },
     h('p', { class: 'headline' }, 'The current state of the cluster is unknown.'),
-    otherSilos().length > 0 && h('p', null, 'The other servers may still be available.'),
+    otherSilos().length > 0 && h('p', null, 'The other instances may still be available.'),
   );
 
 /** @param hasWarnings whether the page shows warnings below the status line */
-export function verdict({ groups }, summary, partitions, invalid, hasWarnings) {
+export function verdict(status, summary, partitions, invalid, hasWarnings) {
+  const { groups } = status;
   const tones = groups.map(toneOf);
   const cluster = tones.includes('bad') ? 'bad' : tones.includes('warn') ? 'warn' : 'good';
   const { failedJobs = 0, overdueJobs = 0, unregisteredJobs = 0 } = summary.value ?? {};
@@ -55,7 +57,7 @@ export function verdict({ groups }, summary, partitions, invalid, hasWarnings) {
     causesOf(groups).map(cause => h('p', { class: 'cause' }, cause)),
     details.length > 0 && h('ul', null, details),
     failure && h('p', null, failure.message),
-    cluster === 'good' && h('p', { class: 'quiet' }, describeGroups(groups, tones)),
+    cluster === 'good' && h('p', { class: 'quiet' }, status.inApplication ? describeStandby(status) : describeGroups(groups, tones)),
   );
 }
 
@@ -72,12 +74,12 @@ function describeGroups(groups, tones) {
   if (groups.length === 1) return tones[0] === 'good' && only.voters > 1 ? spareOf(only) : verdictOf(only);
   if (count('good') === groups.length) {
     return groups.some(group => group.voters === 1)
-      ? `All ${number(groups.length)} groups are healthy. A group with a single peer is unavailable while that peer is down.`
-      : `All ${number(groups.length)} groups are healthy. Each group tolerates a peer failure.`;
+      ? `All ${number(groups.length)} groups are healthy. ${ONE_COPY}`
+      : `All ${number(groups.length)} groups are healthy. Each group tolerates the failure of one copy of its data.`;
   }
   return [
-    count('bad') && `${plural(count('bad'), 'group')} without a quorum.`,
-    count('warn') && `${plural(count('warn'), 'group')} with a lagging or missing peer, or in a grace period.`,
+    count('bad') && `${plural(count('bad'), 'group is', 'groups are')} unavailable.`,
+    count('warn') && `${plural(count('warn'), 'group')} with a lagging or missing copy, or in a grace period.`,
   ]
     .filter(Boolean)
     .join(' ');

@@ -26,15 +26,15 @@ export function accessView({ redraw }) {
 
 const answer = me => [
   me.isRefused
-    ? note('warn', token.get() ? `The server rejected this token. ${me.reason}` : 'This server requires authentication.')
+    ? note('warn', token.get() ? `This token was rejected. ${me.reason}` : 'The console requires authentication.')
     : h(
         'p',
         { class: 'answer' },
-        me.identity
-          ? ['You are ', h('b', null, me.identity), me.operator ? ', an operator with all permissions.' : '.']
+        me.identity || me.user
+          ? ['You are ', h('b', null, me.identity || me.user), me.operator ? ', an operator with all permissions.' : '.']
           : me.enabled
             ? 'You are not signed in.'
-            : 'Access control is disabled. Every client that can reach the server has full access.',
+            : 'Access control is disabled. Every client that can reach this address has full access.',
       ),
   me.groups?.length > 0 && facts([['Groups', me.groups.join(', ')]]),
   me.enabled &&

@@ -22,6 +22,7 @@ export const groupView = ({ parts: [id = '0'], refresh }) => ({
   },
   draw({ group, status }) {
     const denied = lacks(mayChangeCluster(), 'administer');
+    const limit = status.groups.find(one => one.group === group.group)?.limitedBy;
     const isReachable = peer => !['unknown', 'stopped', 'quarantined', 'suspended', 'lost'].includes(peer.state);
     return [
       h('section', { class: `verdict ${toneOf(group)}` }, h('p', { class: 'headline' }, verdictOf(group))),
@@ -32,6 +33,8 @@ export const groupView = ({ parts: [id = '0'], refresh }) => ({
         ['Revision', index(group.revision)],
         ['Feature level', group.featureLevel],
       ]),
+      limit && h('p', null, limit),
+      status.durability && describeDurability(status.durability),
       peersTable(group, peer => [
         peer.peer !== group.leader &&
           peer.role === 'voter' &&
@@ -52,10 +55,20 @@ export const groupView = ({ parts: [id = '0'], refresh }) => ({
   },
 });
 
+const describeDurability = ({ faultsTolerated, because }) =>
+  h(
+    'p',
+    null,
+    faultsTolerated === 0
+      ? 'The loss of a PostgreSQL server is not tolerated'
+      : `${plural(faultsTolerated, 'PostgreSQL server')} can be lost without data loss`,
+    because ? `: ${because}.` : '.',
+  );
+
 /**
  * In the Orleans host, the group's peer list has database names in the silo field. The status response has both names.
  */
-const placeOf = told => (told?.database ? { silo: told.silo, database: told.database } : {});
+const placeOf = told => (told?.database || told?.silo ? { silo: told.silo, database: told.database } : {});
 
 const transfer = (group, peer) =>
   ask({
@@ -152,7 +165,7 @@ function add(group, status) {
  */
 function placesOf(status) {
   const peers = status.groups.flatMap(one => one.peers);
-  if (!status.silos || peers.every(({ peer, database }) => database === `peer ${peer}`)) return null;
+  if (!status.silos || status.inApplication || peers.every(({ peer, database }) => database === `peer ${peer}`)) return null;
   const isOrleans = peers.some(({ database }) => database);
   const names = isOrleans ? peers.map(({ database }) => database) : status.silos.map(({ silo }) => silo);
   return { isOrleans, names: [...new Set(names)].filter(Boolean) };

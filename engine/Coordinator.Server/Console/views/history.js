@@ -67,7 +67,7 @@ export function historyView({ parts: [name = ''], query, redraw, refresh }) {
             h('a', { class: 'name', href: link('key', change.key) }, wrapped(change.key)),
             describe(change),
             when(change.at),
-            ...(mayAdminister() ? [change.author ? wrapped(change.author) : quiet('unknown')] : []),
+            ...(mayAdminister() ? [change.author ? wrapped(change.author.replace(/^orleans, /, '')) : quiet('unknown')] : []),
             index(change.revision),
             // A rollback takes a prefix, so for one key it would also change keys that this page does not list.
             !isKey &&

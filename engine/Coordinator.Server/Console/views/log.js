@@ -2,7 +2,7 @@
 
 import { read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { duration, moment, number, readMoment } from '../lib/format.js';
+import { callerName, duration, moment, number, readMoment } from '../lib/format.js';
 import { mayAdminister, maySeeAll, maySeeSome, placesFor } from '../lib/rights.js';
 import { go, link } from '../lib/router.js';
 import { loadTail } from '../lib/tail.js';
@@ -19,7 +19,8 @@ const HOUR_MS = 3600000;
 /** `at` is available from feature level 10. */
 const whenOf = item => when(item.at) || `${duration(item.agoSeconds)} ago`;
 
-const originOf = ({ caller, sessionMetadata, address }) => [caller && sessionMetadata, address].filter(Boolean).join(', ');
+const originOf = ({ caller, sessionMetadata, address }) =>
+  [callerName(caller, sessionMetadata) === caller && sessionMetadata, address].filter(Boolean).join(', ');
 
 const LISTS = {
   changes: {
@@ -32,7 +33,7 @@ const LISTS = {
       key: `${change.group} ${change.number}`,
       cells: [
         whenOf(change),
-        [wrapped(change.caller || change.sessionMetadata || 'anonymous'), h('small', { class: 'below' }, wrapped(originOf(change)))],
+        [wrapped(callerName(change.caller, change.sessionMetadata) || 'anonymous'), h('small', { class: 'below' }, wrapped(originOf(change)))],
         h('span', { class: 'action' }, change.action),
         subjectOf(change),
         versionsOf(change),
@@ -59,7 +60,7 @@ const LISTS = {
         [resourceLink(forced), ' ', kindTag(forced.kind)],
         forced.token === 0 ? 'none (the resource was blocked for all clients)' : who(forced),
         forced.reason,
-        forced.caller || 'anonymous',
+        callerName(forced.caller) || 'anonymous',
         index(forced.token),
       ],
     }),
@@ -81,7 +82,7 @@ const LISTS = {
         number(refusal.count),
       ],
     }),
-    empty: 'This server has not rejected any requests since it started.',
+    empty: 'This instance has not rejected any requests since it started.',
   },
 };
 

@@ -1,4 +1,4 @@
-// Shows the state of the application first: a status line, tiles, charts and waits. Peers and servers follow.
+// Shows the state of the application first: a status line, tiles, charts and waits. The instances follow.
 
 import { call, read } from '../lib/api.js';
 import { inBackground } from '../lib/background.js';
@@ -10,13 +10,14 @@ import { go, link } from '../lib/router.js';
 import { programOf, readStatus, warningsOf } from '../lib/silos.js';
 import { causesOf, loadWaits, troublesOf } from '../lib/waits.js';
 import { createActivity } from '../parts/activity.js';
-import { groupPicker, groupsInUse, idleGroups, sessionsOf } from '../parts/groups.js';
-import { peersTable, toneOf, verdictOf } from '../parts/peers.js';
+import { groupPicker, groupsInUse, idleGroups } from '../parts/groups.js';
+import { instances } from '../parts/instances.js';
+import { toneOf, verdictOf } from '../parts/peers.js';
 import { table } from '../parts/table.js';
 import { tiles } from '../parts/tiles.js';
 import { upgradeOffer } from '../parts/upgrade.js';
 import { unknownVerdict, verdict } from '../parts/verdict.js';
-import { facts, holderOf, joined, note, resourceLink, sessionLink } from '../parts/words.js';
+import { holderOf, joined, note, resourceLink, sessionLink } from '../parts/words.js';
 
 const CAUSES_SHOWN = 6,
   GROUPS_LISTED = 50;
@@ -44,7 +45,7 @@ export function overviewView({ redraw }) {
       return { status, summary, invalid, partitions, waits, isLarge: !inUse };
     },
     draw({ status, summary, invalid, partitions, waits, isLarge }, { isPast }) {
-      const { groups, durability, upgrade } = status;
+      const { groups, upgrade } = status;
       const warnings = warningNotes(status, waits);
       return [
         isPast ? unknownVerdict() : verdict(status, summary, partitions, invalid.value ?? [], warnings.length > 0 || areProgramsMixed(status)),
@@ -53,9 +54,8 @@ export function overviewView({ redraw }) {
         summary.value && activity(summary.value),
         waits && waiting(waits),
         isLarge && waitingSomewhere(),
-        groups.length === 1 ? onlyGroup(groups[0]) : manyGroups(groups),
-        durability && describeDurability(durability),
-        status.silos && silos(status),
+        instances(status),
+        groups.length > 1 && manyGroups(groups),
       ];
     },
   };
@@ -88,25 +88,16 @@ function warningNotes(status, waits) {
 
 /** The status line shows the notices of the groups that are not healthy. */
 const notices = status => [
-  areProgramsMixed(status) && note('plain', 'The servers run different versions, which is expected during an upgrade. See the table below.'),
+  areProgramsMixed(status) && note('plain', 'The instances run different versions, which is expected during an upgrade. See the table below.'),
   status.groups
     .filter(group => group.notice && toneOf(group) === 'good')
     .slice(0, 5)
     .map(group => note('plain', group.notice)),
 ];
 
-const describeDurability = ({ faultsTolerated, because }) =>
-  h(
-    'p',
-    null,
-    faultsTolerated === 0
-      ? 'The loss of a PostgreSQL server is not tolerated'
-      : `${plural(faultsTolerated, 'PostgreSQL server')} can be lost without data loss`,
-    because ? `: ${because}.` : '.',
-  );
-
-/** Unreachable servers report no version and are ignored. */
-const areProgramsMixed = ({ silos }) => new Set((silos ?? []).filter(silo => silo.link !== 'down').map(programOf)).size > 1;
+/** Unreachable servers are ignored. So are the instances of an application whose version is not known yet. */
+const areProgramsMixed = ({ silos, inApplication }) =>
+  new Set((silos ?? []).filter(silo => silo.link !== 'down' && (silo.program || !inApplication)).map(programOf)).size > 1;
 
 const longWait = ([{ resource, waiter }, ...others]) =>
   note(
@@ -169,20 +160,6 @@ const waitingSomewhere = () =>
     ),
   );
 
-const onlyGroup = group =>
-  h(
-    'section',
-    null,
-    h('h2', null, 'Peers'),
-    peersTable(group),
-    h(
-      'p',
-      null,
-      `Term ${number(group.term)}${sessionsOf(group) === null ? '' : `, ${plural(group.sessions, 'session')}`}. `,
-      h('a', { href: link('group', group.group) }, 'Manage the leader and peers'),
-    ),
-  );
-
 function manyGroups(groups) {
   const troubled = groups.filter(group => toneOf(group) !== 'good');
   return h(
@@ -208,41 +185,11 @@ function manyGroups(groups) {
     troubled.length > 0 &&
       table(
         'Groups that need attention',
-        ['Group', 'Problem', '#Leader'],
+        ['Group', 'Problem'],
         troubled.slice(0, GROUPS_LISTED).map(group => ({
           key: group.group,
-          cells: [
-            h('a', { href: link('group', group.group) }, `Group ${group.group}`),
-            verdictOf(group),
-            group.leader === null ? 'none' : `peer ${group.leader}`,
-          ],
+          cells: [h('a', { href: link('group', group.group) }, `Group ${group.group}`), verdictOf(group)],
         })),
       ),
   );
 }
-
-const silos = status =>
-  h(
-    'section',
-    null,
-    h('h2', null, 'Servers'),
-    table(
-      'Servers',
-      ['Server', 'Address', 'Link', 'Version', ...(status.groups.length > 1 ? ['#Groups led'] : [])],
-      status.silos.map(silo => ({
-        key: silo.silo,
-        cells: [
-          h('span', { class: 'who' }, silo.silo),
-          silo.url && h(silo.link === 'self' ? 'span' : 'a', { class: 'who', href: silo.link === 'self' ? null : silo.url }, silo.url),
-          h('span', { class: `state ${silo.link === 'down' ? 'bad' : 'good'}` }, silo.link === 'self' ? 'this server' : silo.link),
-          programOf(silo),
-          ...(status.groups.length > 1 ? [number(silo.leads ?? 0)] : []),
-        ],
-      })),
-    ),
-    status.database &&
-      facts([
-        ['Database of this server', status.database.available ? 'available' : 'unavailable'],
-        ['Rejected settings', status.database.refusals?.join('; ')],
-      ]),
-  );

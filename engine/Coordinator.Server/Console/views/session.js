@@ -2,7 +2,7 @@
 
 import { collectionOf, find, pathOf, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { duration, plural } from '../lib/format.js';
+import { callerName, duration, plural } from '../lib/format.js';
 import { mayEndSession } from '../lib/rights.js';
 import { loadChain } from '../lib/waits.js';
 import { ask } from '../parts/dialog.js';
@@ -27,7 +27,7 @@ export const sessionView = ({ parts: [id], refresh }) => ({
       ? [
           facts([
             ['Session', index(session.sessionId)],
-            ['Caller', session.caller],
+            ['Caller', callerName(session.caller)],
             ['Age', duration(session.ageSeconds)],
             ['Time to live', duration(session.ttlSeconds)],
             ['Expires without a keep-alive in', duration(session.remainingSeconds)],

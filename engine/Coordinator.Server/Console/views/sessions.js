@@ -2,7 +2,7 @@
 
 import { read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { duration, number } from '../lib/format.js';
+import { callerName, duration, number } from '../lib/format.js';
 import { link, replace } from '../lib/router.js';
 import { readStatus } from '../lib/silos.js';
 import { showMore, table } from '../parts/table.js';
@@ -65,7 +65,7 @@ export function sessionsView({ query, refresh }) {
           class: session.waiting > 0 ? 'busy' : null,
           cells: [
             sessionLink(session.sessionId, session.metadata),
-            session.caller && h('span', { class: 'who' }, session.caller),
+            session.caller && h('span', { class: 'who' }, callerName(session.caller)),
             duration(session.ageSeconds),
             duration(session.remainingSeconds),
             number(session.locks.length),

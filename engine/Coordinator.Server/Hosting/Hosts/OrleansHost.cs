@@ -185,7 +185,7 @@ internal sealed class OrleansHost : OrleansGroupsHost
             .Select(fault => ToStartupException(fault, connectionString)).FirstOrDefault(explained => explained is not null)
         ?? new StartupException(
             ExitCode.AddressUnavailable,
-            $"Cannot start the Orleans silo at {place}: {e.Message} (options Coordinator:Orleans:Endpoint and Coordinator:Orleans:GatewayPort)", e);
+            $"Cannot start Orleans at {place}: {e.Message} (options Coordinator:Orleans:Endpoint and Coordinator:Orleans:GatewayPort)", e);
 
     /// <summary>Returns the exception and all of its inner exceptions.</summary>
     private static IEnumerable<Exception> Faults(Exception e) => e switch
@@ -215,6 +215,6 @@ internal sealed class OrleansHost : OrleansGroupsHost
     private void SiloStopped()
     {
         if (!_isStopping)
-            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, "The Orleans silo stopped unexpectedly. See the log for the cause."));
+            _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, "Orleans stopped unexpectedly. See the log for the cause."));
     }
 }

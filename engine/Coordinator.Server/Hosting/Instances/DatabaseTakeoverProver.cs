@@ -52,7 +52,7 @@ internal sealed class DatabaseTakeoverProver(Func<InstanceDatabase> database, IL
             // PostgreSQL returns the rows before it commits.
             rows.NextResult();
             return warning is not null ? throw new NpgsqlException(warning.MessageText)
-                : proof ?? throw new NpgsqlException($"The database contains no peer of group {group}.");
+                : proof ?? throw new NpgsqlException($"The database contains no data of group {group}.");
         }
         finally
         {

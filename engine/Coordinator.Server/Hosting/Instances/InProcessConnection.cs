@@ -49,7 +49,7 @@ internal static class InProcessConnection
         WireServerContext settings = new(gateway, welcome, new HttpInterfaceOptions(), SingleThreadTimeProvider.Instance, log);
         try
         {
-            using WireConnection connection = new(channel, settings, id, Caller.Application);
+            using WireConnection connection = new(channel, settings, id, Caller.OfApplication());
             await connection.RunAsync(stopping);
         }
         catch (Exception e)

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
 using Coordinator.Peers.Storage;
@@ -110,7 +111,9 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
             // A heartbeat whose commit is blocked occupies the connection.
             if (limit.IsCancellationRequested && Route.WriteBlocker is { } blocker)
                 return blocker;
-            string reason = limit.IsCancellationRequested ? $"The database did not respond within {MaxResponse.TotalSeconds} s" : e.Message;
+            string reason = limit.IsCancellationRequested ? $"The database did not respond within {MaxResponse.TotalSeconds} s"
+                : e.InnerException is SocketException ? $"The database is unreachable: {e.Message}"
+                : e.Message;
             return ConnectionPoolerErrorClassifier.Explain(reason, e, DatabaseOutageTracker.NameOf(ConnectionString));
         }
     }

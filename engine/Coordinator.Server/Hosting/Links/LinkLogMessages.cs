@@ -21,16 +21,16 @@ internal static partial class LinkLogMessages
     public static partial void RefusedCaller(
         this ILogger logger, string remote, string silo, LinkRefusal refusal, string reason);
 
-    [LoggerMessage(1205, LogLevel.Error, "Dropped an unreadable message from server {Silo}: {Problem}")]
+    [LoggerMessage(1205, LogLevel.Error, "Dropped an unreadable message from instance {Silo}: {Problem}")]
     public static partial void BadEnvelope(this ILogger logger, string silo, string problem);
 
     [LoggerMessage(1206, LogLevel.Error,
-        "Dropped a message to server {Silo} because its size of {Bytes} bytes exceeds the limit of {Limit}")]
+        "Dropped a message to instance {Silo} because its size of {Bytes} bytes exceeds the limit of {Limit}")]
     public static partial void MessageTooLarge(this ILogger logger, string silo, int bytes, int limit);
 
-    [LoggerMessage(1207, LogLevel.Error, "A request forwarded by server {Silo} failed with an internal error")]
+    [LoggerMessage(1207, LogLevel.Error, "A request forwarded by instance {Silo} failed with an internal error")]
     public static partial void ForwardedFailed(this ILogger logger, Exception exception, string silo);
 
-    [LoggerMessage(1208, LogLevel.Error, "Link to server {Silo} failed with an internal error")]
+    [LoggerMessage(1208, LogLevel.Error, "Link to instance {Silo} failed with an internal error")]
     public static partial void LinkFailed(this ILogger logger, Exception exception, string silo);
 }

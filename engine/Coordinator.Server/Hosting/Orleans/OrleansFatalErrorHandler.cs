@@ -25,7 +25,7 @@ internal sealed class OrleansFatalErrorHandler(IServiceProvider services) : IFat
         _reported.TrySetException(isDead
             ? new StartupException(
                 ExitCode.DeclaredDead,
-                "The cluster has declared this server dead, and other servers take over its peers. Unless the process was paused or logged event 3128, "
+                "The cluster has declared this instance dead, and other instances take over. Unless the process was paused or logged event 3128, "
                 + $"check its database connection, and allow TCP connections to {services.GetRequiredService<ILocalSiloDetails>().SiloAddress.Endpoint}.")
             : new StartupException(ExitCode.Failed, $"Orleans reported a fatal error: {context} {exception}", exception));
     }

@@ -5,7 +5,7 @@ namespace Coordinator.Peers.Storage;
 internal static partial class DurabilityMarkerLogMessages
 {
     [LoggerMessage(3051, LogLevel.Warning,
-        "Peer {Peer} did not record the new timeline or origin of its database, which its next start can mistake for a restore: {Why}")]
+        "Store {Peer} did not record the new timeline or origin of its database, which its next start can mistake for a restore: {Why}")]
     public static partial void IdentityNotRecorded(ILogger log, string peer, string why);
 
     [LoggerMessage(3117, LogLevel.Warning,
@@ -16,7 +16,7 @@ internal static partial class DurabilityMarkerLogMessages
     [LoggerMessage(3118, LogLevel.Warning, "A table of durability markers is unavailable: {Why}")]
     public static partial void WitnessWaits(ILogger log, string why);
 
-    [LoggerMessage(3150, LogLevel.Warning, "Peer {Peer} cannot use one copy of its durability marker and relies on the other copies: {Why}")]
+    [LoggerMessage(3150, LogLevel.Warning, "Store {Peer} cannot use one copy of its durability marker and relies on the other copies: {Why}")]
     public static partial void MarkerCopySkipped(ILogger log, string peer, string why);
 
     [LoggerMessage(3154, LogLevel.Warning,

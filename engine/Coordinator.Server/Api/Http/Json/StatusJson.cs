@@ -10,7 +10,7 @@ namespace Coordinator.Server.Http;
 internal sealed record StatusJson(
     bool Ready, IEnumerable<GroupStatusJson> Groups, DurabilityJson? Durability, DatabaseHealthJson? Database, UpgradeJson? Upgrade,
     IEnumerable<SiloJson>? Silos,
-    string Program, IEnumerable<WarningJson>? Warnings)
+    string Program, IEnumerable<WarningJson>? Warnings, bool? InApplication)
 {
     /// <summary>Creates the response of /v1/status from the status of all Raft groups.</summary>
     /// <param name="warnings">This silo's warnings.</param>
@@ -24,7 +24,8 @@ internal sealed record StatusJson(
                 ? new(database.Available, database.CheckedAt, database.Refusals, Math.Round((database.OldestSnapshotAge ?? TimeSpan.Zero).TotalSeconds, 1),
                     database.Outage)
                 : null,
-            UpgradeOf(groups), groups[0].Silos.Count > 0 ? SilosOf(groups, warnings) : null, BuildVersion.Number, ToJson(warnings));
+            UpgradeOf(groups), groups[0].Silos.Count > 0 ? SilosOf(groups, warnings) : null, BuildVersion.Number, ToJson(warnings),
+            groups[0].IsInApplication ? true : null);
     }
 
     /// <summary>

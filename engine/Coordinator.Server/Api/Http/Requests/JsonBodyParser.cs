@@ -29,6 +29,16 @@ internal static class JsonBodyParser
         return result;
     }
 
+    /// <summary>Reads a body that did not arrive over HTTP.</summary>
+    public static RequestFields Read(ReadOnlyMemory<byte> body)
+    {
+        Dictionary<string, RequestField> fields = new(StringComparer.Ordinal);
+        RequestFields result = new(fields, untyped: false);
+        if (Parse(body, fields) is { } rejection)
+            result.Reject(rejection.Code, rejection.Message);
+        return result;
+    }
+
     private static RequestRejection? ContentTypeProblem(HttpRequest request)
     {
         string? contentType = request.ContentType;

@@ -24,6 +24,12 @@ internal sealed class AuditEndpoints(ValidatingGateway gateway, AccessRejectionT
             await streams.ServeAsync(context, AuditEventFormatter.ReadWatch(context, fields), fields, new AuditEventFormatter());
             return;
         }
+        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, ReadQuery(fields), fields) is { } response)
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.AuditPageJson, ToJson(response));
+    }
+
+    public static Query ReadQuery(RequestFields fields)
+    {
         ListAudit list = new()
         {
             AfterNumber = fields.NonNegativeNumber("after") ?? 0,
@@ -33,12 +39,10 @@ internal sealed class AuditEndpoints(ValidatingGateway gateway, AccessRejectionT
             Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
             NewestFirst = fields.Choice("order", "oldest", "newest") == "newest",
         };
-        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListAudit = list }, fields) is { } response)
-        {
-            await HttpResponseWriter.WriteAsync(
-                context, ResponseJsonContext.Default.AuditPageJson, new(response.Audit.Select(AuditRecordJson.Of), response.More));
-        }
+        return new Query { ListAudit = list };
     }
+
+    public static AuditPageJson ToJson(QueryAnswer response) => new(response.Audit.Select(AuditRecordJson.Of), response.More);
 
     /// <summary>
     /// Lists the requests that this silo has rejected. The first Raft group checks that the caller has the

@@ -34,12 +34,12 @@ internal sealed class LeaseEndpoints(ValidatingGateway gateway, HttpInterfaceOpt
         if (command.AcquireLease is { TraceId: "" } acquire)
             acquire.TraceId = TraceParent.TraceIdOf(context.Request);
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
-        {
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.LockCommandResultJson, result.Outcome == Outcome.Released
-                ? new(name, LeaseId: JsonValueFormatter.Id(result.Token), Released: true)
-                : new(name, LeaseId: JsonValueFormatter.Id(result.Token), Token: result.Token, ExpiresInSeconds: JsonValueFormatter.Seconds(result.TtlUs)));
-        }
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.LockCommandResultJson, ToJson(name, result));
     }
+
+    public static LockCommandResultJson ToJson(string name, CommandResult result) => result.Outcome == Outcome.Released
+        ? new(name, LeaseId: JsonValueFormatter.Id(result.Token), Released: true)
+        : new(name, LeaseId: JsonValueFormatter.Id(result.Token), Token: result.Token, ExpiresInSeconds: JsonValueFormatter.Seconds(result.TtlUs));
 
     private static Command ReadRenew(RequestFields fields, string name) => new()
     {
@@ -51,7 +51,7 @@ internal sealed class LeaseEndpoints(ValidatingGateway gateway, HttpInterfaceOpt
         ReleaseLease = new ReleaseLease { Name = name, LeaseId = fields.Id("leaseId", required: true) },
     };
 
-    private static Command ReadAcquire(RequestFields fields, string name)
+    public static Command ReadAcquire(RequestFields fields, string name)
     {
         long? ttlUs = fields.Microseconds("ttlSeconds", ErrorCode.InvalidTtl, Limits.TtlMin, Limits.TtlMax);
         if (ttlUs is null)

@@ -29,6 +29,12 @@ internal sealed class PastGrantEndpoints(ValidatingGateway gateway)
     private async Task ListAsync(HttpContext context, RequestTarget target)
     {
         RequestFields fields = QueryStringParser.Read(target.Query);
+        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, ReadQuery(fields), fields) is { } page)
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.PastGrantPageJson, ToJson(gateway.SessionsOf(page.Position), page));
+    }
+
+    public static Query ReadQuery(RequestFields fields)
+    {
         ListPastHoldings list = new()
         {
             Name = fields.Has("name") ? fields.Text("name", ResourceName.Problem, ErrorCode.InvalidName) : "",
@@ -43,12 +49,11 @@ internal sealed class PastGrantEndpoints(ValidatingGateway gateway)
         (list.FromUnixMs, list.ToUnixMs) = (at + fields.UnixMilliseconds("from"), at + fields.UnixMilliseconds("to"));
         if (isBoth)
             fields.Reject(ErrorCode.InvalidRequest, "Specify either \"at\", or \"from\" and \"to\", but not both.");
-        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListPastHoldings = list }, fields) is { } response)
-        {
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.PastGrantPageJson, new(
-                response.PastHoldings.Select(holding => ToJson(gateway.SessionsOf(response.Position), holding)), response.More));
-        }
+        return new Query { ListPastHoldings = list };
     }
+
+    public static PastGrantPageJson ToJson(SessionIdFormat sessions, QueryAnswer response) =>
+        new(response.PastHoldings.Select(holding => ToJson(sessions, holding)), response.More);
 
     private static PastGrantJson ToJson(SessionIdFormat sessions, PastHolding holding) => new(
         JsonValueFormatter.OmitZero(holding.Number), LockStateJson.KindName(holding.Kind), holding.Name,

@@ -5,7 +5,7 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>Serves /v1/status, /health/live, /health/started and /health/ready.</summary>
-internal sealed class StatusEndpoints(ValidatingGateway gateway, UnencryptedSecretCounter secrets)
+internal sealed class StatusEndpoints(ValidatingGateway gateway)
 {
     private volatile bool _hasBeenReady;
 
@@ -25,14 +25,8 @@ internal sealed class StatusEndpoints(ValidatingGateway gateway, UnencryptedSecr
 
     private bool IsReady => gateway.Gateways.All(group => group.IsReady);
 
-    private async Task StatusAsync(HttpContext context)
-    {
-        (GroupStatus[] groups, bool isReady) = (GetStatus(context), IsReady);
-        IReadOnlyList<SiloWarning>? warnings = SiloWarnings.Of(context);
-        if (await secrets.FindWarningAsync(groups) is { } unencrypted)
-            warnings = [.. warnings ?? [], unencrypted];
-        await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.StatusJson, StatusJson.Of(groups, isReady, warnings));
-    }
+    private async Task StatusAsync(HttpContext context) => await HttpResponseWriter.WriteAsync(
+        context, ResponseJsonContext.Default.StatusJson, await gateway.Status.ReadAsync(GetStatus(context), SiloWarnings.Of(context)));
 
     /// <summary>Handles the liveness check, which only shows that the process responds.</summary>
     public static Task LiveAsync(HttpContext context) =>
@@ -54,7 +48,7 @@ internal sealed class StatusEndpoints(ValidatingGateway gateway, UnencryptedSecr
         if (IsReady && !gateway.Gateways.All(group => group.HasTakenPart()))
         {
             return ProblemDetailsWriter.WriteAsync(
-                context, "Starting", "This server forwards requests, but its own peers are not running yet. Do not stop another server now.",
+                context, "Starting", "This instance forwards requests, but has not opened its own stores yet. Do not stop another instance now.",
                 StatusCodes.Status503ServiceUnavailable);
         }
         return IsReady
@@ -68,8 +62,8 @@ internal sealed class StatusEndpoints(ValidatingGateway gateway, UnencryptedSecr
     {
         int missing = gateway.Gateways.Count(group => !group.IsReady);
         return gateway.Groups == 1
-            ? "There is no leader with a quorum and a responsive database. See /v1/status for the state of each peer."
-            : $"{missing} of {gateway.Groups} groups have no leader with a quorum and a responsive database. See /v1/status for the state of each peer.";
+            ? "There is no primary instance that can commit changes. See /v1/status for the cause."
+            : $"{missing} of {gateway.Groups} groups have no primary instance that can commit changes. See /v1/status for the cause.";
     }
 
     /// <summary>

@@ -9,6 +9,6 @@ internal static class ServerStartingResponseWriter
     public static Task WriteAsync(HttpContext context) => context.Request.Path == "/health/live"
         ? StatusEndpoints.LiveAsync(context)
         : ProblemDetailsWriter.WriteAsync(
-            context, "Starting", "The server is starting. Try again shortly. If it is waiting for a database, its log names the database.",
+            context, "Starting", "This instance is starting. Try again shortly. If it is waiting for a database, its log names the database.",
             StatusCodes.Status503ServiceUnavailable);
 }

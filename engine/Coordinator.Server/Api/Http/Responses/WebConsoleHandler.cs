@@ -36,13 +36,16 @@ internal static class WebConsoleHandler
     /// Returns whether a browser is requesting the console page or one of its files. At the root path, clients that do
     /// not accept HTML get the API response instead.
     /// </summary>
-    public static bool Serves(HttpContext context)
+    public static bool Serves(HttpContext context) => Serves(context.Request, RequestTarget.Of(context).Segments);
+
+    /// <inheritdoc cref="Serves(HttpContext)"/>
+    public static bool Serves(HttpRequest request, string[] segments)
     {
-        if (!HttpMethods.IsGet(context.Request.Method) && !HttpMethods.IsHead(context.Request.Method))
+        if (!HttpMethods.IsGet(request.Method) && !HttpMethods.IsHead(request.Method))
             return false;
-        return RequestTarget.Of(context).Segments switch
+        return segments switch
         {
-            [] or [""] => context.Request.Headers.Accept.ToString().Contains("text/html", StringComparison.OrdinalIgnoreCase),
+            [] or [""] => request.Headers.Accept.ToString().Contains("text/html", StringComparison.OrdinalIgnoreCase),
             [Folder, _, .. var path] => Files.ContainsKey(string.Join('/', path)),
             _ => false,
         };

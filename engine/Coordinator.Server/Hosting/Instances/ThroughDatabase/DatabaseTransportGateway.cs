@@ -1,6 +1,8 @@
+using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Peers;
+using Coordinator.Server.Http;
 
 namespace Coordinator.Server.Instances;
 
@@ -8,21 +10,52 @@ namespace Coordinator.Server.Instances;
 /// The gateway through which an instance's clients reach a Raft group. To the clients, a change of the primary instance
 /// looks like a leader change. Operations that need a local peer are available only while this instance is the primary.
 /// </summary>
-/// <param name="here">Returns the group's own gateway while its peer runs in this instance, otherwise null.</param>
-/// <param name="failed">Returns the failed primary instances that this instance has replaced.</param>
-internal sealed class DatabaseTransportGateway(
-    int group, TimeSpan leaderTimeout, RemoteSiloStatusCache others, Func<GroupGateway?> here, Func<IEnumerable<SiloStatus>> failed)
-    : GroupGateway(group, leaderTimeout, TimeProvider.System, others)
+internal sealed class DatabaseTransportGateway(int group, TimeSpan leaderTimeout, RemoteSiloStatusCache others, InstanceRequestRouter router)
+    : GroupGateway(group, leaderTimeout, TimeProvider.System, others), IInstanceDirectory
 {
-    internal override int? KnownFeatureLevel => here()?.KnownFeatureLevel ?? base.KnownFeatureLevel;
+    /// <summary>The status must stay available during an outage, in which the primary does not respond.</summary>
+    private static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(2);
 
-    public override GroupStatus GetStatus() =>
-        here()?.GetStatus() is { } own ? own with { Silos = [.. own.Silos, .. failed()] } : OnPrimary(base.GetStatus());
+    internal override int? KnownFeatureLevel => Local?.KnownFeatureLevel ?? base.KnownFeatureLevel;
+
+    /// <summary>The group's own gateway while its peer runs in this instance, otherwise null.</summary>
+    private GroupGateway? Local => router.Peers?.Groups.Gateways[Group];
+
+    public override GroupStatus GetStatus()
+    {
+        GroupStatus? own = Local?.GetStatus();
+        GroupStatus status = own ?? base.GetStatus();
+        // The membership names the instance that created a peer, and not the current primary instance.
+        string? primary = own is not null ? router.Name : status.Silos is [var only] ? only.SiloId : null;
+        return status with
+        {
+            IsInApplication = true,
+            Notice = status.Notice ?? (own is null && !IsReady ? router.Problem() : null),
+            Silos = ToStatus(own is null ? status.Silos.Select(silo => new SiloFacts { Silo = silo.SiloId }) : router.DescribeInstances()),
+            Peers = [.. status.Peers.Select(peer => peer with { Silo = primary })],
+        };
+    }
 
     public override Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned) =>
-        here()?.SaveAsync(group, abandoned) ?? base.SaveAsync(group, abandoned);
+        Local?.SaveAsync(group, abandoned) ?? base.SaveAsync(group, abandoned);
 
-    /// <summary>Names the current primary instance, because the membership names the one that created a peer.</summary>
-    private static GroupStatus OnPrimary(GroupStatus status) =>
-        status.Silos is [var primary] ? status with { Peers = [.. status.Peers.Select(peer => peer with { Silo = primary.SiloId })] } : status;
+    public async Task<IReadOnlyList<SiloStatus>?> ListInstancesAsync()
+    {
+        using CancellationTokenSource timeout = new(ListTimeout);
+        try
+        {
+            ForwardedAnswer response = await router.RequestAsync(new() { Cluster = new() { Describe = new() { StatusOnly = true } } }, timeout.Token);
+            return response.Instances.Count > 0 ? ToStatus(response.Instances) : null;
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    private SiloStatus[] ToStatus(IEnumerable<SiloFacts> instances) =>
+    [
+        .. instances.Select(facts => new SiloStatus(facts.Silo, "", facts.Stopping ? "down" : "up") { Report = facts.Report })
+            .Prepend(new SiloStatus(router.Name, "", "self")).DistinctBy(one => one.SiloId).OrderBy(one => one.SiloId, StringComparer.Ordinal),
+    ];
 }

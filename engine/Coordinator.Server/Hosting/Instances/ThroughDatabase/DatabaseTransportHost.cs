@@ -38,7 +38,7 @@ internal sealed class DatabaseTransportHost : SiloHost
         InstanceLifecycleDriver lifecycle, ILoggerFactory loggers)
     {
         (_database, _isClusterLost, _lifecycle) = (database, isClusterLost, lifecycle);
-        _router = new InstanceRequestRouter(options, e => _failed.TrySetException(e), loggers);
+        _router = new InstanceRequestRouter(options, e => _failed.TrySetException(e), loggers) { Problem = () => lifecycle.Status.Problem };
         _heartbeats = new PrimaryHeartbeatMonitor(heartbeatTimeout, () => _router.Peers is { IsSuspended: true });
         _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
         _draining = _stopped.WaitAsync(lifecycle.Draining);

@@ -59,14 +59,12 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
         {
             Send = (_, _) => { },
             IsUp = instance => instance == _primary,
-            AskAsync = (_, request, abandoned) => _link is { } link ? link.RequestAsync(request, abandoned) : RespondAsync(request, abandoned),
+            AskAsync = (_, request, abandoned) => RequestAsync(request, abandoned),
             Tell = _ => { },
             ClusterKnown = _ => { },
         };
         _others = [.. Enumerable.Range(0, options.Groups).Select(group => new RemoteSiloStatusCache("", [], group, transport))];
-        _gateways = [.. _others.Select((others, group) => new DatabaseTransportGateway(
-            group, LeaderTimeout, others, () => _primaryPeers?.Groups.Gateways[group],
-            () => Replaced.Except(RemoteInstanceFacts.Select(facts => facts.Silo).Append(Name))))];
+        _gateways = [.. _others.Select((others, group) => new DatabaseTransportGateway(group, LeaderTimeout, others, this))];
         _gateways[0].SecretKeys = () => _primaryPeers is null
             ? _others[0].SecretKeys()
             : [.. RemoteInstanceFacts.Where(facts => facts.SecretKey != 0).Select(facts => new SiloEncryptionKeyId(facts.Silo, facts.SecretKey))];
@@ -78,6 +76,9 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     public Task<Guid> Bootstrapped => _bootstrapped.Task;
 
     public IReadOnlyList<GroupGateway> Gateways => _gateways;
+
+    /// <summary>Returns the reason why this instance cannot serve requests, if it is known.</summary>
+    public Func<string?> Problem { get; init; } = () => null;
 
     /// <summary>The failed primary instances that this instance has replaced.</summary>
     public RecentlyFailedInstances Replaced { get; } = new(TimeProvider.System);
@@ -107,6 +108,21 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     {
         _bootstrapped.TrySetCanceled();
         await Task.WhenAll(_gateways.Select(gateway => gateway.DisposeAsync().AsTask()));
+    }
+
+    /// <summary>Sends a request to the primary instance, which can be this instance.</summary>
+    public Task<ForwardedAnswer> RequestAsync(ForwardedRequest request, CancellationToken abandoned) =>
+        _link is { } link ? link.RequestAsync(request, abandoned) : RespondAsync(request, abandoned);
+
+    /// <inheritdoc cref="ForwardedAnswer.Instances"/>
+    public IEnumerable<SiloFacts> DescribeInstances()
+    {
+        SiloFacts[] running =
+        [
+            DescribeSelf(),
+            .. _remoteInstances.Values.Where(one => one.Facts is not null).Select(one => new SiloFacts(one.Facts) { Silo = one.Name }),
+        ];
+        return running.Concat(Replaced.Except(running.Select(one => one.Silo)).Select(failed => new SiloFacts { Silo = failed.SiloId, Stopping = true }));
     }
 
     /// <summary>Routes requests to this instance's own peers, and starts those peers unless they are running.</summary>
@@ -203,8 +219,14 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
         await running;
     }
 
-    private SiloFacts DescribeSelf() =>
-        new() { Silo = Name, SupportedLevel = _options.Replica.SupportedLevel, SecretKey = SecretKeyId, Draining = _isDraining };
+    private SiloFacts DescribeSelf() => new()
+    {
+        Silo = Name,
+        SupportedLevel = _options.Replica.SupportedLevel,
+        SecretKey = SecretKeyId,
+        Draining = _isDraining,
+        Report = new() { Program = BuildVersion.Number },
+    };
 
     /// <summary>Routes this instance's requests to the given primary instance.</summary>
     /// <param name="primary">
@@ -317,7 +339,9 @@ internal sealed class InstanceRequestRouter : IAsyncDisposable
     }
 
     private Task<ForwardedAnswer> RespondAsync(ForwardedRequest request, CancellationToken abandoned) => _primaryPeers is { } kept
-        ? kept.Groups.AnswerAsync(request, abandoned)
+        ? request.Cluster?.Describe is { StatusOnly: true }
+            ? Task.FromResult(new ForwardedAnswer { Cluster = new(), Instances = { DescribeInstances() } })
+            : kept.Groups.AnswerAsync(request, abandoned)
         : Task.FromResult(ForwardedAnswers.Failed(ErrorCode.NoQuorum, "This instance is not the primary instance. The request was not executed."));
 
     private SiloGroupOptions GroupOptions(InstanceDatabase database) => new()

@@ -24,6 +24,9 @@ internal sealed class MessageTableSocket(MessageTableTransport table, Guid conve
     /// <summary>Whether the other end has ended the conversation.</summary>
     public bool WasClosed => _wasClosed;
 
+    /// <summary>Called whenever <see cref="ReceiveAsync"/> has taken a message.</summary>
+    public Action? Received { get; set; }
+
     /// <summary>Queues an incoming message without blocking.</summary>
     public void Receive(byte[] message) => _received.Writer.TryWrite(message);
 
@@ -47,6 +50,7 @@ internal sealed class MessageTableSocket(MessageTableTransport table, Guid conve
     {
         if (!await _received.Reader.WaitToReadAsync(cancellationToken) || !_received.Reader.TryRead(out byte[]? message))
             throw new IOException("The connection through the database was lost.");
+        Received?.Invoke();
         if (message.Length > 0)
             return ChannelReadResult.Copy(message, buffer);
         _wasClosed = true;

@@ -85,7 +85,7 @@ internal sealed class PrimaryInstancePeers : IAsyncDisposable
         if (Groups.Groups.SelectMany(group => group.Peers)
             .FirstOrDefault(peer => peer.Status.Service == ServiceState.Stopped || peer.IsToBeRenewed) is { } ended)
         {
-            _ended.TrySetResult(ended.Status.Detail ?? "The peer has stopped.");
+            _ended.TrySetResult(ended.Status.Detail ?? "The instance has closed its store.");
         }
     }
 }

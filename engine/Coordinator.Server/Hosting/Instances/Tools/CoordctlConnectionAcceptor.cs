@@ -23,10 +23,10 @@ internal static class CoordctlConnectionAcceptor
     public static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long an instance serves one conversation. The limit frees the connections of a tool that was killed. A
-    /// running tool posts a new invitation.
+    /// How long an instance waits for the tool's next message. The limit frees the connections of a tool that was
+    /// killed. A running tool posts a new invitation.
     /// </summary>
-    private static readonly TimeSpan MaxConversation = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
 
     private static readonly Guid Address = new(Recipient);
 
@@ -82,13 +82,14 @@ internal static class CoordctlConnectionAcceptor
     private static async Task ServeAsync(InstanceDatabase database, Guid tool, RunningSiloHost running, ILogger log)
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(running.Ending);
-        ending.CancelAfter(MaxConversation);
+        ending.CancelAfter(IdleTimeout);
         try
         {
             // The conversation has a connection of its own, which must not replace the instance's.
             InstanceDatabase separate = new(database.ConnectionString, database.Login);
             await using MessageTableTransport table = await MessageTableTransport.OpenAsync(separate, unexpected => unexpected.Abort(), ending.Token);
             using MessageTableSocket socket = table.Connect(tool);
+            socket.Received = () => ending.CancelAfter(IdleTimeout);
             await socket.SendAsync((byte[])[1], ending.Token);
             InstanceLogMessages.ServesTool(log);
             await InProcessConnection.ServeAsync(socket, running.Host.Groups, running.Interfaces, await running.Bootstrapped, log, ending.Token);

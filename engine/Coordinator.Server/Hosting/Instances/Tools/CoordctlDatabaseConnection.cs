@@ -33,6 +33,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
 
     private readonly InstanceDatabase _database;
     private readonly Channel<MessageTableSocket> _accepted = Channel.CreateUnbounded<MessageTableSocket>();
+    private readonly SemaphoreSlim _inviting = new(1);
     private MessageTableTransport? _table;
     private CoordctlOfflineGateway? _offline;
     private HttpInterfaceOptions _offlineOptions = new();
@@ -68,9 +69,24 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
         {
             if (connection is not null)
                 await connection.DisposeAsync();
-            if (e is not OperationCanceledException && (DatabaseConnectionPool.IsFault(e) || CoordctlOfflineGateway.IsRejection(e)))
-                throw new StartupException(ExitCode.NoPostgres, $"Cannot use the database in --database: {e.Message}", e);
+            if (Explain(e) is { } unusable)
+                throw unusable;
             throw;
+        }
+    }
+
+    /// <summary>Reads the stored state of each group, which needs no running instance.</summary>
+    /// <exception cref="StartupException">The database cannot be used.</exception>
+    public static async Task<CoordinationState[]> ReadStatesAsync(string connectionString, CancellationToken cancellationToken)
+    {
+        try
+        {
+            InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = connectionString });
+            return await StoredStateReader.ReadGroupsAsync([database], StoredStateReader.DefaultStallTimeout, cancellationToken);
+        }
+        catch (Exception e) when (Explain(e) is { } unusable)
+        {
+            throw unusable;
         }
     }
 
@@ -89,7 +105,13 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
             await _offline.StopAsync();
         if (_table is not null)
             await _table.DisposeAsync();
+        _inviting.Dispose();
     }
+
+    private static StartupException? Explain(Exception e) =>
+        e is not OperationCanceledException && (DatabaseConnectionPool.IsFault(e) || CoordctlOfflineGateway.IsRejection(e))
+            ? new StartupException(ExitCode.NoPostgres, $"Cannot use the application's database: {e.Message}", e)
+            : null;
 
     private async Task FindServerAsync(CoordctlOfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
     {
@@ -140,8 +162,22 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
 
     private async Task<bool> InviteAsync(CancellationToken cancellationToken)
     {
-        _table ??= await MessageTableTransport.OpenAsync(_database, socket => _accepted.Writer.TryWrite(socket), cancellationToken);
-        await CoordctlConnectionAcceptor.PostAsync(_table).WaitAsync(cancellationToken);
+        await _inviting.WaitAsync(cancellationToken);
+        try
+        {
+            // A command that holds a lock can outlast a restart of the database.
+            if (_table is { Ended.IsCompleted: true } broken)
+            {
+                _table = null;
+                await broken.DisposeAsync();
+            }
+            _table ??= await MessageTableTransport.OpenAsync(_database, socket => _accepted.Writer.TryWrite(socket), cancellationToken);
+            await CoordctlConnectionAcceptor.PostAsync(_table).WaitAsync(cancellationToken);
+        }
+        finally
+        {
+            _inviting.Release();
+        }
         try
         {
             return await _accepted.Reader.WaitToReadAsync(cancellationToken).AsTask().WaitAsync(AcceptTimeout, cancellationToken);
@@ -156,9 +192,16 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
     {
         if (_offline is not null)
             return InProcessConnection.Open([_offline], _offlineOptions, _offline.ClusterId, NullLogger.Instance, CancellationToken.None);
-        if (!_accepted.Reader.TryPeek(out _))
-            await CoordctlConnectionAcceptor.PostAsync(_table!).WaitAsync(cancellationToken);
-        MessageTableSocket socket = await _accepted.Reader.ReadAsync(cancellationToken);
+        MessageTableSocket? socket;
+        try
+        {
+            while (!_accepted.Reader.TryRead(out socket))
+                await InviteAsync(cancellationToken);
+        }
+        catch (Exception e) when (e is not OperationCanceledException && DatabaseConnectionPool.IsFault(e))
+        {
+            throw new IOException($"Cannot use the application's database: {e.Message}", e);
+        }
         await CoordctlConnectionAcceptor.ReceiveGreetingAsync(socket, cancellationToken);
         return socket;
     }

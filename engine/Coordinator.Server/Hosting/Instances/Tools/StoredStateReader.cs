@@ -13,7 +13,7 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 internal static class StoredStateReader
 {
-    private static readonly TimeSpan DefaultStallTimeout = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan DefaultStallTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>Reads the state.</summary>
     /// <returns>The state, which is empty if no instance has run yet.</returns>

@@ -14,7 +14,7 @@ namespace Coordinator.Control;
 /// A client for the server's HTTP interface, for operations that the .NET client does not provide. It tries the
 /// configured servers one after another. A request that may have been applied is resent only if it is idempotent.
 /// </summary>
-internal sealed class ServerHttpApiClient : IDisposable
+internal sealed class ServerHttpApiClient : ApiClient
 {
     private static readonly TimeSpan BetweenRounds = TimeSpan.FromMilliseconds(200);
 
@@ -31,39 +31,9 @@ internal sealed class ServerHttpApiClient : IDisposable
             character => character.Value is >= ' ' and <= '~' and not '%' ? character.ToString() : Uri.EscapeDataString(character.ToString()))));
     }
 
-    public void Dispose() => _http.Dispose();
+    public override void Dispose() => _http.Dispose();
 
-    public Task<JsonObject> GetAsync(string path, CancellationToken cancelled) => RequestAsync(HttpMethod.Get, path, null, isRepeatable: true, cancelled);
-
-    /// <summary>Reads all pages of a listing.</summary>
-    /// <param name="path">The path, including a query string.</param>
-    /// <param name="next">Given the last item of a page, returns the cursor for the next page.</param>
-    /// <param name="after">The initial cursor, or null to start at the beginning.</param>
-    /// <param name="cursor">
-    /// The name of the cursor's query parameter. Listings that go backward in time use "before".
-    /// </param>
-    public async Task<List<JsonNode>> ListAsync(
-        string path, string items, Func<JsonNode, string> next, string? after, CancellationToken cancelled, string cursor = "after")
-    {
-        List<JsonNode> all = [];
-        while (true)
-        {
-            JsonObject page = await GetAsync(after is null ? path : $"{path}&{cursor}={after}", cancelled);
-            all.AddRange(page[items]!.AsArray().Select(item => item!));
-            if (!page["more"]!.GetValue<bool>())
-                return all;
-            after = next(all[^1]);
-        }
-    }
-
-    /// <summary>Sends a request.</summary>
-    /// <param name="isRepeatable">Whether the request is idempotent.</param>
-    /// <exception cref="CoordinatorException">A server rejected the request or reported an unknown outcome.</exception>
-    /// <exception cref="CoordinatorOutcomeUnknownException">
-    /// A change was sent, but no response confirmed its outcome.
-    /// </exception>
-    /// <exception cref="CoordinatorTimeoutException">No server responded, and nothing was changed.</exception>
-    public async Task<JsonObject> RequestAsync(HttpMethod method, string path, JsonNode? body, bool isRepeatable, CancellationToken cancelled)
+    public override async Task<JsonObject> RequestAsync(HttpMethod method, string path, JsonNode? body, bool isRepeatable, CancellationToken cancelled)
     {
         long begun = Stopwatch.GetTimestamp();
         using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancelled);
@@ -121,7 +91,7 @@ internal sealed class ServerHttpApiClient : IDisposable
             await Task.Delay(BetweenRounds, cancelled);
         }
         string silos = string.Join(", ", _options.Endpoints);
-        reason = rejected is null ? reason : $"{rejected.Code}. {rejected.Message}".TrimEnd();
+        reason = rejected is null ? reason : rejected.Message;
         throw mayBeDone
             ? new CoordinatorOutcomeUnknownException(
                 $"The request was sent, but no response arrived from {silos} ({reason}). The change may or may not have been applied.")

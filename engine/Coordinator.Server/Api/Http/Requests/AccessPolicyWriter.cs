@@ -1,0 +1,91 @@
+using Coordinator.Contracts;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Server.Http;
+
+/// <summary>
+/// Writes the access policy to all Raft groups. The first group assigns the policy's version, and the other groups
+/// store the policy with that version.
+/// </summary>
+/// <remarks>
+/// A group may already have a later policy version because of a concurrent write or a restored backup. In that
+/// case, this class sends the policy to all groups again with a higher version, so that all groups store the same
+/// policy. The request is safe to retry.
+/// </remarks>
+/// <param name="execute">Executes a command in a group. The flag is true until a group has stored the policy.</param>
+internal sealed class AccessPolicyWriter(
+    int groups, Func<ClusterRequest, Task<ClusterAnswer>> administer, Func<int, Command, bool, Task<CommandAnswer>> execute)
+{
+    public static PutAccessPolicy Read(RequestFields fields)
+    {
+        // The expected version uses the same field name as the GET response, so that a caller can edit that response
+        // and send it back.
+        long? expected = fields.NonNegativeNumber("version");
+        PutAccessPolicy put = new() { Policy = AccessPolicyJson.Read(fields) };
+        if (expected is { } version)
+            put.ExpectedVersion = version;
+        return put;
+    }
+
+    /// <returns>The error, or a result with the policy's new version.</returns>
+    public async Task<CommandAnswer> WriteAsync(PutAccessPolicy put)
+    {
+        // Check that all groups support quotas. Skip the check for an invalid policy, so that the caller gets the
+        // validation error instead.
+        if (put.Policy.Quotas.Count > 0 && AccessRules.Check(put.Policy) is null && await FindQuotaRejectionAsync() is { } notYet)
+            return Failed(notYet.Error, notYet.Message);
+        int group = 0, taken = 0;
+        while (group < groups)
+        {
+            CommandAnswer response = await execute(group, new Command { PutAccessPolicy = put.Clone() }, taken == 0);
+            if (response.Result.Error == ErrorCode.ConditionFailed && !put.HasExpectedVersion)
+            {
+                put.Policy.Version = response.Result.Version + 1;
+                group = 0;
+                continue;
+            }
+            if (response.Result.Error != ErrorCode.Ok)
+                return taken == 0 ? response : Failed(ErrorCode.OutcomeUnknown, DescribePartialUpdate(taken, group, response));
+            put.Policy.Version = response.Result.Version;
+            put.ClearExpectedVersion();
+            group++;
+            taken = Math.Max(taken, group);
+        }
+        return new CommandAnswer { Result = new CommandResult { Version = put.Policy.Version } };
+    }
+
+    private static CommandAnswer Failed(ErrorCode error, string message) => new() { Result = new CommandResult { Error = error }, Message = message };
+
+    private static string DescribePartialUpdate(int taken, int group, CommandAnswer rejection)
+    {
+        string who = taken == 1 ? "group 0 has it" : $"groups 0 to {taken - 1} have it";
+        string why = rejection.Message.Length > 0 ? rejection.Message : ErrorText.Of(rejection.Result.Error);
+        return $"The policy was not applied to all groups: {who}, but group {group} responded: {why} Send the policy again, "
+            + $"without \"version\" or with the current version from GET /v1/access.";
+    }
+
+    /// <summary>
+    /// Checks that every group's feature level supports quotas, and returns an error if any group's level is too low. A
+    /// leader that runs an earlier server version would silently drop the policy's quotas. The required feature level
+    /// guarantees that no member of the group runs such a version (safety rule 25).
+    /// </summary>
+    private async Task<ClusterAnswer?> FindQuotaRejectionAsync()
+    {
+        for (int group = 0; group < groups; group++)
+        {
+            ClusterAnswer response = await administer(new ClusterRequest { Group = group, Describe = new DescribeGroup() });
+            if (response.Error != ErrorCode.Ok)
+                return response;
+            if (response.Group.FeatureLevel is > 0 and < FeatureLevels.Quotas and var level)
+            {
+                return new ClusterAnswer
+                {
+                    Error = ErrorCode.MemberNotUpgraded,
+                    Message = $"Quotas require feature level {FeatureLevels.Quotas}, but group {group} is at level {level}. "
+                        + $"Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {FeatureLevels.Quotas}).",
+                };
+            }
+        }
+        return null;
+    }
+}
