@@ -86,7 +86,7 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Peer
         }
         catch (OperationCanceledException) when (_moving.IsCancellationRequested)
         {
-            return ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "The peer moved to another server while the request was pending.").ToByteArray();
+            return ForwardedAnswers.Failed(Contracts.ErrorCode.OutcomeUnknown, "Another instance took over while the request was pending.").ToByteArray();
         }
     }
 
@@ -98,7 +98,7 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Peer
     public Task EnsureRunningAsync()
     {
         if (_group!.FindHosted(Peer.Key.Peer) != Peer)
-            GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The peer has stopped."));
+            GrainContext.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The instance has closed its store."));
         return Task.CompletedTask;
     }
 }

@@ -64,6 +64,9 @@ internal static class PackagePrograms
                 Postgres.ChangedNpgsqlDefaults.ApplyToProcess(bool.Parse(rewritesSql));
                 Integrations.ChangedNpgsqlDefaultsTests.RunAsync(connectionString, folder, connections).GetAwaiter().GetResult();
                 return true;
+            case (Integrations.InApplicationVocabularyTests.Program, [var connectionString, var folder, var connections, var url]):
+                Integrations.InApplicationVocabularyTests.RunInstanceAsync(connectionString, folder, connections, url).GetAwaiter().GetResult();
+                return true;
             case ("starving", [var connectionString, var folder]):
                 StarvingInstance.Run(connectionString, folder);
                 return true;

@@ -98,7 +98,7 @@ public sealed class SecretSpellingTests
             HttpInterfaceOptions options = new();
             Configure(options);
             ValidatingGateway gateway = new([group], options, NullLogger.Instance);
-            Task<CommandAnswer> ExecuteAsync(Command command) => gateway.ExecuteAsync(null, command, Caller.Application, CancellationToken.None);
+            Task<CommandAnswer> ExecuteAsync(Command command) => gateway.ExecuteAsync(null, command, Caller.OfApplication(), CancellationToken.None);
             Task PutAsync(string? value) =>
                 value is null ? Task.CompletedTask : ExecuteAsync(new() { PutConfig = new() { Key = Key, Value = ByteString.CopyFromUtf8(value) } });
             await PutAsync(stored);

@@ -37,5 +37,7 @@ internal sealed class DedicatedThreadGateway(GroupGateway inner) : GroupGateway(
 
     public override GroupStatus GetStatus() => inner.GetStatus();
 
+    internal override Task<IReadOnlyList<SiloStatus>?> ListInstancesAsync() => inner.ListInstancesAsync();
+
     internal override void RunInBackground(Task work) => inner.RunInBackground(work);
 }

@@ -171,6 +171,10 @@ public partial class GroupGateway : IAsyncDisposable
         GC.SuppressFinalize(this);
     }
 
+    /// <summary>Requests the list of instances, if only the primary instance knows it.</summary>
+    /// <returns>Null if <see cref="GetStatus"/> has the list, or if the primary does not respond in time.</returns>
+    internal virtual Task<IReadOnlyList<SiloStatus>?> ListInstancesAsync() => Task.FromResult<IReadOnlyList<SiloStatus>?>(null);
+
     /// <summary>Executes a command without waiting for its turn during a burst.</summary>
     internal Task<CommandAnswer> ExecuteUnqueuedAsync(Command command, CancellationToken abandoned) => ExecuteAsync(command, NewOrigin(), abandoned);
 

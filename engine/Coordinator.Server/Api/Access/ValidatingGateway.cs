@@ -42,6 +42,8 @@ internal sealed class ValidatingGateway(
     /// <summary>Decides which values are secret.</summary>
     public SecretValueProtector Secrets => _secrets;
 
+    public ClusterStatusReader Status => field ??= new(gateways, options.Secrets);
+
     /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
     public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
 
@@ -66,7 +68,7 @@ internal sealed class ValidatingGateway(
     {
         // Overwrite the caller name and identity that the client sent, because a client must not choose its own
         // identity.
-        command.Caller = AccessRules.RecordedName(caller.Identity);
+        command.Caller = command.ForceRelease is null ? AccessRules.RecordedName(caller.Identity) : caller.DisplayName;
         command.Identity = caller.Identity;
         // Describe the client only in commands that the audit log can record, to keep frequent log entries small.
         command.Client = command is { SessionId: 0, CreateSession: null, AcquireLease: null, RenewLease: null, ReleaseLease: null } ? caller.Client : "";
@@ -393,6 +395,7 @@ internal sealed class ValidatingGateway(
                 ?? (isCounted ? quota?.Take(caller, request.RequestCase) : null)),
         async group => request.ReportInstance is not null || request.FindInstances is not null
             ? await RequestInstancesAsync(group, request, caller, abandoned)
+            : request.Describe is { StatusOnly: true } ? await Status.DescribeAsync(caller.Identity)
             : request.RequestCase != ClusterRequest.RequestOneofCase.Describe
                 && await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
                     ? new ClusterAnswer

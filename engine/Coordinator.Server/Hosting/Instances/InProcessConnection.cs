@@ -28,7 +28,7 @@ internal static class InProcessConnection
     /// <returns>The client's end of the connection.</returns>
     public static IMessageChannel Open(
         IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping) =>
-        Open(gateways, options, clusterId, log, Caller.Application, stopping);
+        Open(gateways, options, clusterId, log, Caller.OfApplication(), stopping);
 
     /// <summary>Opens a connection whose client has the permissions of the given caller.</summary>
     public static IMessageChannel Open(
@@ -45,7 +45,7 @@ internal static class InProcessConnection
     public static Task ServeAsync(
         IMessageChannel channel, IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log,
         CancellationToken stopping) =>
-        ServeAsync(channel, gateways, options, clusterId, log, Caller.Application, stopping);
+        ServeAsync(channel, gateways, options, clusterId, log, Caller.OfApplication(), stopping);
 
     private static async Task ServeAsync(
         IMessageChannel channel, IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, Caller caller,

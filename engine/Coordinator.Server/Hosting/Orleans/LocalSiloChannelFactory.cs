@@ -22,6 +22,6 @@ internal sealed class LocalSiloChannelFactory(
         // Resolve the groups only now, because a client can be created before the silo.
         return InProcessConnection.Open(
             services.GetRequiredService<IReadOnlyList<GroupGateway>>(), services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value, clusterId,
-            logs.CreateLogger("Coordinator.Silo.Orleans"), bypassesFilters ? Caller.Application : Caller.Orleans, ending.CallersStopped);
+            logs.CreateLogger("Coordinator.Silo.Orleans"), bypassesFilters ? Caller.OfApplication() : Caller.Orleans, ending.CallersStopped);
     }
 }
