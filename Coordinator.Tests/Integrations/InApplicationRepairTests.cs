@@ -226,7 +226,7 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
 
         CoordctlResult status = await new CoordctlRunner("").RunAsync("status", "--database", ConnectionString);
 
-        Assert.Contains("1 secret is stored unencrypted: SECRETS__A.", status.Error, StringComparison.Ordinal);
+        Assert.Contains("1 secret is stored unencrypted: SECRETS__A.", status.Output, StringComparison.Ordinal);
     }
 
     private static CoordinatorClient ClientOf(CoordctlDatabaseConnection connection)

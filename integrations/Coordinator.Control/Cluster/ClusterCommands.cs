@@ -34,8 +34,6 @@ internal static class ClusterCommands
                 groups.ForEach(group => CommandOutputWriter.WriteJson(JsonOf(group, reported)));
             else
                 Write(groups, reported);
-            if (GlobalOptions.DatabaseOf(parsed) is not null && groups is [{ LeaderPeerId: not null }])
-                await UnencryptedSecretWarningPrinter.WriteStoredAsync(client, cancelled);
             // A group with a single voter never tolerates a failure, so that is not reported as a problem.
             return groups.TrueForAll(group => group.LeaderPeerId is not null && (group.FailuresTolerated > 0 || group.Voters == 1))
                 ? ExitCode.Done
