@@ -8,7 +8,6 @@ using Coordinator.Hosting;
 using Coordinator.Silo.Orleans;
 using Coordinator.Testing;
 using Microsoft.Extensions.Logging;
-using Orleans;
 using Orleans.Hosting;
 using Orleans.Runtime;
 using TestingHost = Orleans.TestingHost;

@@ -64,7 +64,12 @@ internal static class ConsolePageEndpoint
             return true;
         bool isAuthorized = false;
         AuthorizationMiddleware authorization = new(
-            _ => Task.FromResult(isAuthorized = true), context.RequestServices.GetRequiredService<IAuthorizationPolicyProvider>());
+            _ =>
+            {
+                isAuthorized = true;
+                return Task.CompletedTask;
+            },
+            context.RequestServices.GetRequiredService<IAuthorizationPolicyProvider>());
         // A challenge can write a body, after which the status could no longer change.
         IHttpResponseBodyFeature original = context.Features.GetRequiredFeature<IHttpResponseBodyFeature>();
         using MemoryStream body = new();

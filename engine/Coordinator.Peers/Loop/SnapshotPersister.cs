@@ -1,6 +1,5 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
-using Coordinator.Peers.Threads;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -10,6 +9,7 @@ namespace Coordinator.Peers;
 /// <summary>
 /// Stores a peer's snapshots, whether created locally or received from the leader, and deletes superseded ones.
 /// </summary>
+[RunsOnDedicatedThreads]
 internal sealed class SnapshotPersister(PeerKey key, PeerDatabase database, TimeProvider time, ILogger log)
 {
     /// <summary>Writes the chunks of a snapshot.</summary>
@@ -42,7 +42,7 @@ internal sealed class SnapshotPersister(PeerKey key, PeerDatabase database, Time
                     return true;
                 }
 
-                await Task.Delay(backoff.NextDelay(), time, stopping);
+                await SingleThreadTaskCombinators.Delay(backoff.NextDelay(), time, stopping);
             }
             catch (OperationCanceledException)
             {
@@ -72,7 +72,7 @@ internal sealed class SnapshotPersister(PeerKey key, PeerDatabase database, Time
             {
                 PeerHostLogMessages.SnapshotGarbageKept(log, key.ToString(), problem);
             }
-            await Task.Delay(backoff.NextDelay(), time, stopping).WhenEnded();
+            await SingleThreadTaskCombinators.Delay(backoff.NextDelay(), time, stopping).WhenEnded();
         }
         return false;
     }

@@ -8,6 +8,7 @@ namespace Coordinator.Peers.Storage;
 /// or a database outage, and their snapshots might not fit in memory together.
 /// </summary>
 /// <remarks>A single snapshot always passes. A reservation expires, so a stalled load only delays others.</remarks>
+[RunsOnDedicatedThreads]
 internal sealed class SnapshotLoadLimiter(long maxBytes, TimeProvider time)
 {
     public static readonly SnapshotLoadLimiter OfProcess = new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4, TimeProvider.System);
