@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
+using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 
@@ -11,6 +12,9 @@ namespace Coordinator.Grains;
 public partial class GroupGateway
 {
     private const string OverloadedText = "The server has too many pending requests. Try again later.";
+
+    private static readonly TimeSpan BacklogRetryDelay = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan BacklogTimeout = TimeSpan.FromSeconds(30);
 
     private readonly GrantWaiter _grants;
 
@@ -27,8 +31,24 @@ public partial class GroupGateway
     private Task<CommandAnswer> ExecuteInTurnAsync(Command command, CancellationToken abandoned) => _bursts.RunAsync(
         RequestBurstLimiter.SessionOf(command),
         canWait: command.AcquireLock is { WaitUs: not 0 },
-        hasLeader => hasLeader ? ExecuteAsync(command, NewOrigin(), abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText)),
+        hasLeader => hasLeader ? ExecuteUnqueuedAsync(command, abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText)),
         abandoned);
+
+    /// <summary>Repeats a write that outpaces snapshots, because a caller without a session might not retry.</summary>
+    private async Task<CommandAnswer> ExecuteAfterBacklogAsync(Command command, CancellationToken abandoned)
+    {
+        long startedAt = _time.GetTimestamp();
+        while (true)
+        {
+            CommandAnswer response = await ExecuteAsync(command, NewOrigin(), abandoned);
+            if (response is not { Result.Error: ErrorCode.Overloaded, Message: MemoryLimitChecker.BacklogText }
+                || _time.GetElapsedTime(startedAt) >= BacklogTimeout)
+            {
+                return response;
+            }
+            await SingleThreadTaskCombinators.Delay(BacklogRetryDelay, _time, abandoned);
+        }
+    }
 
     private async Task<CommandAnswer> ExecuteAsync(Command command, RequestOrigin origin, CancellationToken abandoned)
     {

@@ -176,7 +176,10 @@ public partial class GroupGateway : IAsyncDisposable
     internal virtual Task<IReadOnlyList<SiloStatus>?> ListInstancesAsync() => Task.FromResult<IReadOnlyList<SiloStatus>?>(null);
 
     /// <summary>Executes a command without waiting for its turn during a burst.</summary>
-    internal Task<CommandAnswer> ExecuteUnqueuedAsync(Command command, CancellationToken abandoned) => ExecuteAsync(command, NewOrigin(), abandoned);
+    internal Task<CommandAnswer> ExecuteUnqueuedAsync(Command command, CancellationToken abandoned) =>
+        command is { SessionId: 0 } and not { PutConfig: null, Transaction: null, RollBackConfig: null }
+            ? ExecuteAfterBacklogAsync(command, abandoned)
+            : ExecuteAsync(command, NewOrigin(), abandoned);
 
     /// <summary>Executes a query without waiting for its turn during a burst.</summary>
     internal Task<QueryAnswer> QueryUnqueuedAsync(Query query, CancellationToken abandoned) => QueryAsync(query, NewOrigin(), abandoned);

@@ -10,6 +10,9 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class MemoryLimitChecker(ReplicaContext replica)
 {
+    /// <summary>The message for a write that was not proposed, and that must wait for earlier writes.</summary>
+    public const string BacklogText = "Earlier changes of settings are still being stored. Try again shortly.";
+
     /// <summary>Smaller writes fill the log and the history too slowly to matter.</summary>
     private const int LargeWriteBytes = 4096;
 
@@ -57,7 +60,7 @@ internal sealed class MemoryLimitChecker(ReplicaContext replica)
         if (isLarge && !isDraft && Math.Min(used.Current, limits.CurrentBytes) + used.History > limits.TotalBytes)
             return Full("The settings and their history", limits.TotalBytes, "Erase old values with coordctl config erase-history", limits);
         if ((growth > 0 && growth + _pendingGrowth > room) || (isLarge && _pendingBytes + replica.Activation.Snapshots.BacklogBytes > limits.BacklogBytes))
-            return (ErrorCode.Overloaded, "Earlier changes of settings are still being stored. Try again shortly.");
+            return (ErrorCode.Overloaded, BacklogText);
         _pending.Enqueue((ticket, growth, bytes));
         (_pendingGrowth, _pendingBytes) = (_pendingGrowth + growth, _pendingBytes + bytes);
         return null;

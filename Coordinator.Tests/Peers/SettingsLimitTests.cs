@@ -1,0 +1,28 @@
+using Coordinator.Contracts;
+using Coordinator.Replica;
+using Coordinator.Tests.Postgres;
+using Google.Protobuf;
+
+namespace Coordinator.Tests.Peers;
+
+/// <summary>Tests a group that has room for ten of the values that <see cref="PutLargeAsync"/> writes.</summary>
+[Trait("Category", "Slow")]
+public sealed class SettingsLimitTests(PostgresServer server) : EmbeddedGroupScenario(server)
+{
+    // A long election timeout keeps the leader on a busy machine.
+    private protected override ReplicaOptions Replica => base.Replica with { MaxConfigurationMiB = 1, ElectionTicks = 100 };
+
+    [Fact]
+    public async Task A_write_without_a_session_waits_for_earlier_writes()
+    {
+        await PutAsync("ready");
+
+        // Each pending write counts as a new key, so the leader accepts only ten of them at first.
+        CommandAnswer[] responses = await Task.WhenAll(Enumerable.Range(0, 40).Select(_ => PutLargeAsync("a")));
+
+        Assert.All(responses, response => Assert.Equal(ErrorCode.Ok, response.Result.Error));
+    }
+
+    private Task<CommandAnswer> PutLargeAsync(string key) =>
+        Gateway.ExecuteAsync(new Command { PutConfig = new() { Key = key, Value = ByteString.CopyFrom(new byte[100_000]) } }, CancellationToken.None);
+}
