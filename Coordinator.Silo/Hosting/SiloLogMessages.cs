@@ -81,10 +81,6 @@ internal static partial class SiloLogMessages
     [LoggerMessage(1043, LogLevel.Warning, "Cannot check the disk space of {Folder}: {Problem}")]
     public static partial void DiskNotSeen(this ILogger logger, string folder, string problem);
 
-    [LoggerMessage(1044, LogLevel.Warning,
-        "The configuration of group {Group} uses {Size} MiB of its {Limit} MiB limit. At the limit, configuration writes are rejected until keys are deleted")]
-    public static partial void ConfigurationNearlyFull(this ILogger logger, int group, long size, long limit);
-
     [LoggerMessage(1045, LogLevel.Warning,
         "No access policy is enabled, so every authenticated caller can administer this cluster. "
         + "Use the operator token to install a policy (PUT /v1/access, or coordctl access put)")]

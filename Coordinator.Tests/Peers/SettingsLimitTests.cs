@@ -1,7 +1,10 @@
 using Coordinator.Contracts;
 using Coordinator.Replica;
+using Coordinator.Server.Hosts;
+using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
 using Google.Protobuf;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Peers;
 
@@ -21,6 +24,28 @@ public sealed class SettingsLimitTests(PostgresServer server) : EmbeddedGroupSce
         CommandAnswer[] responses = await Task.WhenAll(Enumerable.Range(0, 40).Select(_ => PutLargeAsync("a")));
 
         Assert.All(responses, response => Assert.Equal(ErrorCode.Ok, response.Result.Error));
+    }
+
+    [Fact]
+    public async Task Settings_near_the_limit_cause_a_warning()
+    {
+        FakeTimeProvider time = new();
+        using RecordedLog log = new();
+        await using ConfigurationSizeMonitor monitor = new([Gateway], time, log);
+        for (int i = 0; i < 9; i++)
+        {
+            Assert.Empty(ConfigurationSizeMonitor.FindNearlyFull([Gateway]));
+            await DoneAsync(() => PutLargeAsync($"a/{i}"));
+        }
+
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (log.Lines.IsEmpty)
+        {
+            time.Advance(TimeSpan.FromMinutes(1));
+            await Task.Delay(20, timeout.Token);
+        }
+
+        Assert.Equal(1044, log.Lines.First().Id);
     }
 
     private Task<CommandAnswer> PutLargeAsync(string key) =>

@@ -33,7 +33,6 @@ internal sealed class SiloWarningMonitor(
     private readonly CancellationTokenSource _stopping = new();
     private readonly HashSet<string> _nearlyFull = [];
     private readonly HashSet<string> _notSeen = [];
-    private readonly HashSet<int> _largeConfigurations = [];
     private readonly HashSet<int> _deadlocked = [];
     private readonly HashSet<int> _longWaits = [];
     private bool _hasClockSkew;
@@ -234,22 +233,8 @@ internal sealed class SiloWarningMonitor(
     // Check only the groups that this silo leads, so that each group is reported once.
     private void CheckConfigurations(List<SiloWarning> found)
     {
-        foreach ((int group, long bytes, long limit) in Host?.ConfigurationSizes() ?? [])
-        {
-            bool isNearlyFull = bytes > limit / 10 * 8;
-            if (isNearlyFull)
-            {
-                found.Add(Warning(
-                    "ConfigurationNearlyFull",
-                    $"The configuration of group {group} uses {bytes >> 20} MiB of its {limit >> 20} MiB limit."));
-                if (_largeConfigurations.Add(group))
-                    logger.ConfigurationNearlyFull(group, bytes >> 20, limit >> 20);
-            }
-            else
-            {
-                _largeConfigurations.Remove(group);
-            }
-        }
+        foreach ((int group, long bytes, long limit) in ConfigurationSizeMonitor.FindNearlyFull(Host?.Groups ?? []))
+            found.Add(Warning("ConfigurationNearlyFull", $"The configuration of group {group} uses {bytes >> 20} MiB of its {limit >> 20} MiB limit."));
     }
 
     // Check only the groups that this silo leads. The warnings omit lock names, because a caller that can read the

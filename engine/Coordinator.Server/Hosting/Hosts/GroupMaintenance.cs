@@ -12,10 +12,12 @@ internal sealed class GroupMaintenance(
 {
     private readonly AbandonedSessionExpirer _sessions = new(groups, clusterId, sessionLog ?? log);
     private readonly SecretPrefixRecorder _secrets = new(groups, clusterId, options, log);
+    private readonly ConfigurationSizeMonitor _sizes = new(groups, TimeProvider.System, log);
 
     public async ValueTask DisposeAsync()
     {
         await _sessions.DisposeAsync();
         await _secrets.DisposeAsync();
+        await _sizes.DisposeAsync();
     }
 }

@@ -34,16 +34,6 @@ internal abstract class SiloHost : IAsyncDisposable
     public virtual DatabaseHealth? DatabaseHealth => Groups.Count == 0 ? null : Groups[0].Host.GetDatabaseHealth();
 
     /// <summary>
-    /// Returns the size of the configuration and its nearest limit, in bytes, for each group that this silo leads.
-    /// </summary>
-    public IEnumerable<(int Group, long Bytes, long Limit)> ConfigurationSizes() =>
-        Groups.Select(group => (group.Group, Leader: group.Leader())).Where(one => one.Leader is not null)
-            .Select(one => one.Leader!.Memory is { } memory && memory.Usage.CurrentBytesOf(one.Group) is var (own, others)
-                && memory.CurrentBytes - others - own < Replica.ReplicaOptions.ConfigurationLimit - one.Leader.Status.ConfigurationBytes
-                    ? (one.Group, own, Math.Max(0, memory.CurrentBytes - others))
-                    : (one.Group, one.Leader.Status.ConfigurationBytes, Replica.ReplicaOptions.ConfigurationLimit));
-
-    /// <summary>
     /// Returns the longest lock wait and the number of deadlocked sessions for each Raft group that this silo leads.
     /// Groups that have not been inspected yet are omitted.
     /// </summary>
