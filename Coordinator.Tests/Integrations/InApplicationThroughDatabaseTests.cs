@@ -198,6 +198,26 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public async Task A_message_from_just_before_a_restart_expires()
+    {
+        InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
+        await using (ConnectionSource tables = database.OpenTables())
+            await OrleansTables.InstallAsync(tables, CancellationToken.None);
+        await using (MessageTableTransport before = await MessageTableTransport.OpenAsync(database, _ => { }, CancellationToken.None))
+            await before.Post(before.Connect(Guid.NewGuid()), 1, [1]);
+        const string Remains = "SELECT EXISTS (SELECT FROM coordinator_orleans.instance_message)";
+
+        await using MessageTableTransport restarted = await MessageTableTransport.OpenAsync(database, _ => { }, CancellationToken.None);
+
+        Assert.True(await IsTrueAsync(Remains));
+        using CancellationTokenSource timeout = new(3 * WaitTimeout);
+        while (await IsTrueAsync(Remains))
+            await Task.Delay(500, timeout.Token);
+    }
+
+    [Fact]
     public async Task A_message_command_without_a_response_closes_the_connection_and_lengthens_the_timeout()
     {
         await using ConnectionSource source = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString }).OpenMessages();

@@ -198,6 +198,8 @@ internal sealed class MessageTableTransport : IAsyncDisposable
             await listen.ExecuteNonQueryAsync();
         }
         await DeleteExpiredAsync();
+        // The conversations of a crashed process or a broken connection can have left messages that expire later.
+        _endedAt.Enqueue(Stopwatch.GetTimestamp());
         return (await WalPositionReader.ReadMomentAsync(_shared.Connection)).Timeline;
     }
 
