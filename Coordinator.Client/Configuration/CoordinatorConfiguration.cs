@@ -226,7 +226,7 @@ public partial class CoordinatorConfiguration
             if (response.SecretWarning.Length > 0)
                 Warn(response.SecretWarning, SecretWarned, ClientLog.SecretNotEncrypted);
             if (response.FlagWarning.Length > 0)
-                Warn(response.FlagWarning, FlagWarned, ClientLog.FlagNotSwitched);
+                WarnOfFlag(response.FlagWarning);
             if (error is ErrorCode.Ok or ErrorCode.KeyNotFound)
                 return response;
             // A server waits only 2 s for the instances, and an instance's first validation can take longer. The write
@@ -240,6 +240,8 @@ public partial class CoordinatorConfiguration
             write = new WriteOperation(command) { Deadline = began + timeout };
         }
     }
+
+    internal void WarnOfFlag(string warning) => Warn(warning, FlagWarned, ClientLog.FlagNotSwitched);
 
     private void Warn(string warning, Action<string>? warned, Action<ILogger, string> log)
     {

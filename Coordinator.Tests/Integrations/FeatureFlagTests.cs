@@ -130,6 +130,21 @@ public sealed class FeatureFlagTests(InProcessGroupFixture group) : IClassFixtur
         Assert.Equal("9", await EvaluateAsync(async features => (await features.GetVariantAsync("Size", new TargetingContext())).Configuration.Value));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_program_turns_an_imported_Azure_flag_off_in_the_earlier_schema(bool mergesFiles)
+    {
+        IReadOnlyList<Setting> export =
+            Parse($$"""{ "items": [{ "key": ".appconfig.featureflag/Beta", "value": {{JsonSerializer.Serialize(On("Beta"))}} }] }""");
+        await Stored.ImportAsync(_app, mergesFiles ? SettingsFileMerger.Merge([.. export, .. export]) : export);
+        Assert.Contains("Beta", await EnabledAsync());
+
+        await Stored.PutAsync($"{_app}FeatureManagement/Beta", "false");
+
+        Assert.Equal(["Cart", "Chat", "Search"], await EnabledAsync());
+    }
+
     [Fact]
     public async Task The_guide_turns_a_feature_on_for_a_tenth_of_the_users_and_off_again()
     {

@@ -25,7 +25,8 @@ internal static partial class AzureExportReader
         items = Array.FindAll(items, item => LabelOf(item) is not null || !labeled.Contains(KeyOf(item)));
         RejectReferences(items.Where(IsReference).Select(KeyOf));
         JsonObject[] flags = [.. items.Where(IsFlag).Select(ToFlag)];
-        return [.. items.SelectMany(SettingsOf), .. flags.Length == 0 ? [] : new[] { FeatureFlagConverter.ListOf(FeatureFlagList.Path, flags) }];
+        Setting flagList = FeatureFlagConverter.ListOf(FeatureFlagList.Path, flags) with { IsAzureFlagList = true };
+        return [.. items.SelectMany(SettingsOf), .. flags.Length == 0 ? [] : new[] { flagList }];
     }
 
     /// <summary>

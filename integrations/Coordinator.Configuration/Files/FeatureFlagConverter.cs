@@ -66,7 +66,7 @@ internal static class FeatureFlagConverter
             }
             foreach ((string id, JsonObject flag) in flags)
                 lists[setting.Path][id] = flag;
-            yield return ListOf(setting.Path, lists[setting.Path].Values);
+            yield return ListOf(setting.Path, lists[setting.Path].Values) with { IsAzureFlagList = setting.IsAzureFlagList };
         }
     }
 

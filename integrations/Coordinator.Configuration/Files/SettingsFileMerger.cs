@@ -16,10 +16,12 @@ internal static class SettingsFileMerger
         // The conversion would lose the key that a setting had in another store, so bypass it where nothing overlaps.
         ILookup<bool, Setting> isAlone = all.ToLookup(setting => setting.SourceKey is not null && byPath[setting.Path].Count() == 1
             && !sections.Contains(setting.Path) && !SettingPath.AncestorsOf(setting.Path).Any(byPath.Contains));
+        bool hasOnlyAzureFlags = FeatureFlagConverter.ByList(all)[FeatureFlagList.Path].Select(one => one.IsAzureFlagList).Distinct().ToArray() is [true];
         return
         [
             .. JsonSettingsFormat.ParseAppSettings(JsonSettingsFormat.Format(isAlone[false]))
-                .Select(merged => merged with { SourceKey = byPath[merged.Path].Select(setting => setting.SourceKey).LastOrDefault(key => key is not null) }),
+                .Select(merged => merged with { SourceKey = byPath[merged.Path].Select(setting => setting.SourceKey).LastOrDefault(key => key is not null) })
+                .Select(merged => merged with { IsAzureFlagList = hasOnlyAzureFlags && merged.Path == FeatureFlagList.Path }),
             .. isAlone[true],
         ];
     }

@@ -44,8 +44,11 @@ public static class SettingsTransferExtensions
     {
         ArgumentNullException.ThrowIfNull(configuration);
         ArgumentNullException.ThrowIfNull(settings);
-        return await new SettingsImporter(configuration, SettingPath.ToPrefix(prefix), Prepare(configuration, settings), options ?? new ImportOptions())
-            .RunAsync(cancellationToken).ConfigureAwait(false);
+        prefix = SettingPath.ToPrefix(prefix);
+        options ??= new ImportOptions();
+        IReadOnlyList<Setting> selected =
+            await AzureFlagSelector.SelectAsync(configuration, prefix, Prepare(configuration, settings), options, cancellationToken).ConfigureAwait(false);
+        return await new SettingsImporter(configuration, prefix, selected, options).RunAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Splits objects into individual settings, rejects duplicates, and logs the file's warnings.</summary>

@@ -16,6 +16,8 @@ internal static class RolloutPlanner
         CancellationToken cancellationToken)
     {
         IReadOnlyList<Setting> settings = SettingsTransferExtensions.Prepare(configuration, wanted);
+        ImportOptions import = new() { DeleteOmittedKeys = options.DeleteOmittedKeys };
+        settings = await AzureFlagSelector.SelectAsync(configuration, prefix, settings, import, cancellationToken).ConfigureAwait(false);
         PathSet written = new(settings.SelectMany(FeatureFlagConverter.PathsOf)), deleted = new(options.Deletions);
         if (options.Deletions.FirstOrDefault(path => written.Overlaps(SettingPath.Of(path))) is { } both)
             throw new ArgumentException($"The rollout both sets and deletes \"{both}\".", nameof(options));
