@@ -55,6 +55,22 @@ public sealed class RegisteredClientTests
     }
 
     [Fact]
+    public async Task The_lock_of_a_fenced_grain_that_outlives_its_client_is_left_to_expire()
+    {
+        await using TestCluster cluster = new(new() { InactivityTimeout = Long });
+        await using LocalSiloHost silo = await StartAsync(cluster);
+        CoordinatorClient other = cluster.CreateClient();
+        await silo.Grains.GetGrain<IAccountGrain>("a").DepositAsync(1);
+
+        // A host does this after its shutdown timeout, without waiting for the grain.
+        await silo.Get<CoordinatorClient>().DisposeAsync();
+
+        Assert.NotNull(await other.Locks.DescribeAsync("grain/account/a"));
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+        Assert.Null(await other.Locks.DescribeAsync("grain/account/a"));
+    }
+
+    [Fact]
     public async Task A_grant_in_the_test_host_of_Orleans_expires_in_simulated_time()
     {
         await using TestCluster coordinator = new();

@@ -67,6 +67,8 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
         _lock = await client.Locks.AcquireAsync(
             name, new AcquireOptions { Wait = _timeout(), Label = label }, cancellationToken)
             .ConfigureAwait(true);
+        // After the shutdown timeout, the host disposes the client even if a call of this grain is still running.
+        _lock.KeepAfterClientDisposal();
         _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} was lost."), null);
     }
 
