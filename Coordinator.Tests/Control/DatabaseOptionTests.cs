@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Control;
 using Coordinator.Tests.Integrations;
@@ -63,6 +64,30 @@ public sealed class DatabaseOptionTests(PostgresServer server) : InApplicationTe
         await ExpectAsync(0, "valid", "snapshot", "save", Path.Combine(Folder, "saved"));
         await ExpectAsync(1, "The cluster is unavailable. No application instance is running.", "status");
         await ExpectAsync(125, "requires a running instance", "lock", "a", "--", "dotnet", "--version");
+    }
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public async Task A_cron_job_that_is_due_during_an_outage_runs_when_an_instance_starts()
+    {
+        IHost instance = await StartAsync();
+        await PutAsync(instance, "1");
+        await StopAsync(instance);
+
+        using Process cron = RunnerOf("").Start("job", "run", "report", "--schedule", "0 2 1 7 *", "--now", "--", "dotnet", "--version");
+        try
+        {
+            Assert.EndsWith("Retrying.", await cron.StandardError.ReadLineAsync().WaitAsync(WaitTimeout), StringComparison.Ordinal);
+            await StartAsync();
+            await cron.WaitForExitAsync().WaitAsync(WaitTimeout);
+
+            Assert.Equal(0, cron.ExitCode);
+            Assert.NotEmpty(await cron.StandardOutput.ReadToEndAsync());
+        }
+        finally
+        {
+            cron.Kill();
+        }
     }
 
     private CoordctlRunner RunnerOf(string endpoint) =>

@@ -79,7 +79,8 @@ internal static class GlobalOptions
                 ReadsRollouts = command == "drop",
             };
         CoordctlDatabaseConnection database = await CoordctlDatabaseConnection.OpenAsync(
-            connectionString, secrets, isConfig ? warning => Console.Error.WriteLine($"coordctl: {warning}") : _ => { }, cancelled);
+            connectionString, secrets, isConfig ? warning => Console.Error.WriteLine($"coordctl: {warning}") : _ => { },
+            outlastsOutage: command == JobRunCommand.Run, cancelled);
         // Only settings can precede the application's first start. Otherwise, the database is probably the wrong one.
         // A lock that this process granted to itself would be lost as soon as an instance starts.
         string? problem = !isConfig && database.IsEmpty ? DatabaseOption.NoCluster

@@ -55,14 +55,25 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
     /// <summary>Finds a running instance, or reads the stored state.</summary>
     /// <param name="warn">Receives warnings before this process writes without a running instance.</param>
     /// <exception cref="StartupException">The database cannot be used.</exception>
+    public static Task<CoordctlDatabaseConnection> OpenAsync(
+        string connectionString, CoordctlOfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken) =>
+        OpenAsync(connectionString, secrets, warn, outlastsOutage: false, cancellationToken);
+
+    /// <summary>Opens a connection, optionally for a caller that retries its requests during an outage.</summary>
+    /// <param name="outlastsOutage">Whether to keep inviting instances while they or the database are down.</param>
     public static async Task<CoordctlDatabaseConnection> OpenAsync(
-        string connectionString, CoordctlOfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
+        string connectionString, CoordctlOfflineSecretPolicy secrets, Action<string> warn, bool outlastsOutage, CancellationToken cancellationToken)
     {
         CoordctlDatabaseConnection? connection = null;
         try
         {
             connection = new(InstanceDatabase.Of(new InstanceOptions { ConnectionString = connectionString }));
-            await connection.FindServerAsync(secrets, warn, cancellationToken);
+            await connection.FindServerAsync(secrets, warn, outlastsOutage, cancellationToken);
+            return connection;
+        }
+        catch (Exception e) when (outlastsOutage && connection is not null && e is NpgsqlException { IsTransient: true } or TimeoutException)
+        {
+            // The client connects again, and its requests report the cause.
             return connection;
         }
         catch (Exception e)
@@ -113,7 +124,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
             ? new StartupException(ExitCode.NoPostgres, $"Cannot use the application's database: {e.Message}", e)
             : null;
 
-    private async Task FindServerAsync(CoordctlOfflineSecretPolicy secrets, Action<string> warn, CancellationToken cancellationToken)
+    private async Task FindServerAsync(CoordctlOfflineSecretPolicy secrets, Action<string> warn, bool outlastsOutage, CancellationToken cancellationToken)
     {
         await using ConnectionSource tables = _database.OpenTables();
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
@@ -149,6 +160,8 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
         CoordinationState state = await StoredStateReader.ReadAsync(_database, cancellationToken);
         if (state.Membership.ClusterId != Guid.Empty && (!hasInstanceTables || await ServerPresenceLock.IsHeldAsync(connection, cancellationToken)))
             objection = "The database belongs to a standalone server. Connect to that server with --endpoint.";
+        else if (outlastsOutage && state.Membership.ClusterId != Guid.Empty)
+            return;
         // Show the grace period that an instance on this machine would find. Only this copy of the state changes.
         if (state.Holdings.Recovery is { } recovery)
             state.Holdings.CreditElapsedTime(await RecoveryClockReader.ReadAsync(connection, recovery.Index), state.LogTimeUs);
