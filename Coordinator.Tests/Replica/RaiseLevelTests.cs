@@ -40,6 +40,16 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
+    public void The_rejection_of_a_single_peer_names_the_primary_instance()
+    {
+        MachineUnderTest peer = new(new ConfState { Voters = [new(1)] }, OldProgram, FeatureLevels.First);
+        peer.Elect(voter: 0);
+        peer.WriteAll();
+
+        Assert.StartsWith("The primary instance supports feature level 1,", Confirm(peer).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Feature_level_upgrade_is_rejected_while_a_member_does_not_respond()
     {
         MachineUnderTest peer = Leader(WithLearner);

@@ -76,7 +76,8 @@ internal sealed class FeatureLevelUpgrader(ReplicaContext replica, PeerContactTr
     }
 
     private string NameOf(PeerId peer) =>
-        replica.State.Membership.Find(peer)?.Silo is { Length: > 0 } silo ? $"Peer {peer} ({silo})" : $"Peer {peer}";
+        replica.State.Membership.Peers.Count == 1 ? "The primary instance"
+        : replica.State.Membership.Find(peer)?.Silo is { Length: > 0 } silo ? $"Peer {peer} ({silo})" : $"Peer {peer}";
 
     /// <summary>
     /// Returns whether a membership change is in the log but not yet applied. The feature level must not be raised
