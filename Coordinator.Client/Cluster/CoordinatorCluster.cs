@@ -157,9 +157,11 @@ public class CoordinatorCluster
     }
 
     /// <summary>Runs a query that has no public method.</summary>
-    internal Task<QueryAnswer> QueryAsync(int group, Query query, CancellationToken cancellationToken) =>
-        _groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken);
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
+    internal async Task<QueryAnswer> QueryAsync(int group, Query query, CancellationToken cancellationToken) =>
+        await _groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
 
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<ClusterAnswer> RequestAsync(ClusterRequest request, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(request.Group, "group");
