@@ -50,7 +50,7 @@ internal static class LockAndElectCommands
             return parsed.GetValue(shared)
                 ? await client.ReaderWriterLocks.AcquireReadLockAsync(name, options, cancelled)
                 : await client.Locks.AcquireAsync(name, options, cancelled);
-        }, parsed.GetValue(atLeast) is null ? null : TimeSpan.Zero));
+        }, parsed.GetValue(atLeast) is null ? null : TimeSpan.Zero, cancelled));
         return command;
     }
 
@@ -70,7 +70,7 @@ internal static class LockAndElectCommands
         };
         command.SetAction((parsed, cancelled) => RunAsync(parsed, held, signals, async (client, options) =>
             await client.Elections.CampaignAsync(
-                parsed.GetRequiredValue(held.Name), parsed.GetRequiredValue(value), options, cancelled)));
+                parsed.GetRequiredValue(held.Name), parsed.GetRequiredValue(value), options, cancelled), usualWait: null, cancelled));
         return command;
     }
 
@@ -78,11 +78,15 @@ internal static class LockAndElectCommands
     /// <param name="usualWait">The wait time if --wait is omitted, or null to wait without limit.</param>
     private static async Task<int> RunAsync(
         ParseResult parsed, Held held, StopSignalHandler signals, Func<CoordinatorClient, AcquireOptions, Task<HoldingHandle>> acquire,
-        TimeSpan? usualWait = null)
+        TimeSpan? usualWait, CancellationToken cancelled)
     {
         using LockLossReasonDetector whyLost = new();
         await using CoordinatorClient client = GlobalOptions.Open(parsed, parsed.GetValue(held.Ttl), whyLost);
-        Task<HoldingHandle> acquiring = acquire(client, held.OptionsOf(parsed, parsed.GetValue(held.Wait) ?? usualWait ?? Timeout.InfiniteTimeSpan));
+        TimeSpan wait = parsed.GetValue(held.Wait) ?? usualWait ?? Timeout.InfiniteTimeSpan;
+        // A single attempt has a short timeout, which a new process on a busy machine would spend on connecting.
+        if (wait == TimeSpan.Zero)
+            await client.Cluster.CountGroupsAsync(cancelled);
+        Task<HoldingHandle> acquiring = acquire(client, held.OptionsOf(parsed, wait));
         await EndGracePeriodCommand.ExplainWaitAsync(client, parsed.GetRequiredValue(held.Name), acquiring);
         await using HoldingHandle handle = await acquiring;
         int? code = await GuardedChildProcess.RunAsync(
