@@ -19,6 +19,8 @@ internal sealed class DedicatedThreadGateway(GroupGateway inner) : GroupGateway(
 
     internal override int? KnownFeatureLevel => inner.KnownFeatureLevel;
 
+    internal override PeerLoop? LeaderInProcess => inner.LeaderInProcess;
+
     public override Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned) => inner.ExecuteUnqueuedAsync(command, abandoned);
 
     public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned) => inner.QueryUnqueuedAsync(query, abandoned);

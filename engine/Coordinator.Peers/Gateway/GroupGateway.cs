@@ -78,6 +78,9 @@ public partial class GroupGateway : IAsyncDisposable
     /// <summary>The feature level, or null if unknown. Reading it costs less than <see cref="GetStatus"/>.</summary>
     internal virtual int? KnownFeatureLevel => GroupStatusView.Of(_group, _peers, _others).FeatureLevel is > 0 and var level ? level : null;
 
+    /// <summary>The leader if it runs in this process, even if this gateway reaches it through another one.</summary>
+    internal virtual PeerLoop? LeaderInProcess => Leader();
+
     private bool QueuesBursts => _others is not null;
 
     /// <summary>

@@ -22,7 +22,7 @@ internal sealed partial class ConfigurationSizeMonitor : IAsyncDisposable
     {
         foreach (GroupGateway group in groups)
         {
-            if (group.Leader() is not { } leader)
+            if (group.LeaderInProcess is not { } leader)
                 continue;
             long bytes = leader.Status.ConfigurationBytes, limit = ReplicaOptions.ConfigurationLimit;
             if (leader.Memory is { } memory && memory.Usage.CurrentBytesOf(group.Group) is var (own, others)

@@ -17,6 +17,8 @@ internal sealed class DatabaseTransportGateway(int group, TimeSpan leaderTimeout
 
     internal override int? KnownFeatureLevel => Local?.KnownFeatureLevel ?? base.KnownFeatureLevel;
 
+    internal override PeerLoop? LeaderInProcess => Local?.Leader();
+
     /// <summary>The group's own gateway while its peer runs in this instance, otherwise null.</summary>
     private GroupGateway? Local => router.Peers?.Groups.Gateways[Group];
 
