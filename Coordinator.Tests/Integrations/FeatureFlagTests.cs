@@ -121,6 +121,12 @@ public sealed class FeatureFlagTests(InProcessGroupFixture group) : IClassFixtur
     public async Task Azure_flags_override_the_application_and_keep_their_variants()
     {
         const string size = """{"enabled":true,"variants":[{"name":"Big","configuration_value":9}],"allocation":{"default_when_enabled":"Big"}}""";
+        HostApplicationBuilder builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
+        await Task.Run(() => AddSources(builder.Configuration));
+        using IHost host = builder.Build();
+        // The warning ends when the instance has reported its flags.
+        await UntilAsync(async () => (await PutAsync($"{_app}FeatureManagement/Unrelated", "false")).Length == 0);
+
         await ImportAsync($$"""
             { "items": [{ "key": ".appconfig.featureflag/Search", "value": {{JsonSerializer.Serialize(Off("Search"))}} },
                         { "key": ".appconfig.featureflag/Size", "value": {{JsonSerializer.Serialize(size)}} }] }
@@ -143,6 +149,16 @@ public sealed class FeatureFlagTests(InProcessGroupFixture group) : IClassFixtur
         await Stored.PutAsync($"{_app}FeatureManagement/Beta", "false");
 
         Assert.Equal(["Cart", "Chat", "Search"], await EnabledAsync());
+    }
+
+    [Fact]
+    public async Task A_program_turns_on_an_Azure_flag_that_was_imported_while_no_instance_ran()
+    {
+        await ImportAsync($$"""{ "items": [{ "key": ".appconfig.featureflag/Beta", "value": {{JsonSerializer.Serialize(Off("Beta"))}} }] }""");
+
+        await Stored.PutAsync($"{_app}FeatureManagement/Beta", "true");
+
+        Assert.Contains("Beta", await EnabledAsync());
     }
 
     [Fact]

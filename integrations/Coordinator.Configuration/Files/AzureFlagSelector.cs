@@ -8,7 +8,7 @@ namespace Coordinator.Configuration;
 /// <remarks>
 /// A flag in that section hides its key under FeatureManagement, which programs and operators write. A flag is
 /// therefore stored there only if it has variants, or if the application defines it there. If the application's flags
-/// are unknown, only disabled flags are stored there, so that turning a feature off always works.
+/// are unknown, the import warns and names the key that works.
 /// </remarks>
 internal static class AzureFlagSelector
 {
@@ -30,14 +30,14 @@ internal static class AzureFlagSelector
         {
             string id = $"{flag[FeatureFlagList.Id]}";
             bool? isDefined = known.Defines(id);
-            if (revealsFlags || flag["variants"] is JsonArray { Count: > 0 } || (isDefined ?? flag["enabled"]?.ToString() != "true"))
+            if (revealsFlags || flag["variants"] is JsonArray { Count: > 0 } || isDefined == true)
                 selected.Add(flag);
             else if (isDefined is null)
                 uncertain ??= id;
         }
         if (uncertain is not null && !options.DryRun)
         {
-            configuration.WarnOfFlag($"An enabled flag such as {uncertain} has no effect if the application defines it in feature_management. "
+            configuration.WarnOfFlag($"A flag such as {uncertain} has no effect if the application defines it in feature_management. "
                 + $"In that case, import the file again while the application runs, or set {known.KeyFor(uncertain)}.");
         }
         List<Setting> result = [.. settings.Where(setting => setting != list)];
