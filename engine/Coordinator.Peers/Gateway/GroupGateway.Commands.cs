@@ -34,7 +34,7 @@ public partial class GroupGateway
         hasLeader => hasLeader ? ExecuteUnqueuedAsync(command, abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText)),
         abandoned);
 
-    /// <summary>Repeats a write that outpaces snapshots, because a caller without a session might not retry.</summary>
+    /// <summary>Repeats a write that outpaces snapshots, because its caller has no request ID for a retry.</summary>
     private async Task<CommandAnswer> ExecuteAfterBacklogAsync(Command command, CancellationToken abandoned)
     {
         long startedAt = _time.GetTimestamp();
