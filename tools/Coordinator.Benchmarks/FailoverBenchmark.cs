@@ -40,7 +40,7 @@ internal static class FailoverBenchmark
             await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = await silos.AddressesAsync(stopped) });
             await MeasureAsync(host, silos, ended => client.Configuration.PutAsync("bench/failover", value, cancellationToken: ended), rounds, stopped);
         }
-        await using EtcdCluster etcd = await EtcdCluster.StartAsync(stopped);
+        await using EtcdCluster etcd = await EtcdCluster.StartAsync(EtcdCluster.Program, stopped);
         await using EtcdFailoverWriter writer = new(await etcd.AddressesAsync(stopped));
         await MeasureAsync("etcd", etcd, writer.PutAsync, rounds, stopped);
     }

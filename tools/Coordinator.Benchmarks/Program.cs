@@ -99,7 +99,7 @@ static int Usage()
                                                    --baseline FOLDER adds another build of this program
           lost-silo                                whether an application's healthy silos keep their locks when another silo stops responding
           starved-silo                             how long one of an application's three silos can block its thread pool and keep its lock
-          snapshots [--rounds N]                   WAL of 100000 in-application locks with and without 20 MB of settings, and N takeovers
+          snapshots [--rounds N]                   WAL of 100000 in-application locks with no settings, a full history or 20 MB, and N takeovers
                                                    (default 3) with the longest log; --baseline FOLDER adds another build of this program
           footprint start [--rounds N]             CPU time to an application's first lock, in N rounds (default 5); each --baseline FOLDER
                                                    adds another build of this program

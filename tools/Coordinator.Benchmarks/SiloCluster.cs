@@ -38,15 +38,19 @@ internal sealed class SiloCluster : IFailoverCluster
     /// <summary>
     /// Starts a cluster, and waits until each silo has a peer, all peers have caught up, and there is a leader.
     /// </summary>
-    public static async Task<SiloCluster> StartAsync(bool isOrleans, BenchmarkSecurityOptions security, CancellationToken cancellationToken)
+    public static Task<SiloCluster> StartAsync(bool isOrleans, BenchmarkSecurityOptions security, CancellationToken cancellationToken) =>
+        StartAsync(isOrleans, security, build: null, cancellationToken);
+
+    /// <summary>Starts a cluster of another build of the benchmarks, or of this build.</summary>
+    public static async Task<SiloCluster> StartAsync(bool isOrleans, BenchmarkSecurityOptions security, string? build, CancellationToken cancellationToken)
     {
         SiloCluster cluster = new(isOrleans, security);
         try
         {
             if (isOrleans)
-                await cluster.BeginJoinedAsync(cancellationToken);
+                await cluster.BeginJoinedAsync(build, cancellationToken);
             else
-                cluster._silos.AddRange(BeginLinked(groups: 1, security, cluster._http));
+                cluster._silos.AddRange(BeginLinked(groups: 1, security, cluster._http, build));
             await Task.WhenAll(cluster._silos.Select(silo => silo.ReadyAsync(cancellationToken)));
             if (security.RequiresAuthentication)
                 cluster.UseOperatorToken();
@@ -63,10 +67,10 @@ internal sealed class SiloCluster : IFailoverCluster
     /// <summary>
     /// Starts three silos with <c>Coordinator:Host</c> set to <c>Cluster</c>, without waiting for them to become ready.
     /// </summary>
-    public static SiloUnderTest[] BeginLinked(int groups) => BeginLinked(groups, BenchmarkSecurityOptions.None, new HttpClient());
+    public static SiloUnderTest[] BeginLinked(int groups) => BeginLinked(groups, BenchmarkSecurityOptions.None, new HttpClient(), build: null);
 
     /// <inheritdoc cref="BeginLinked(int)"/>
-    private static SiloUnderTest[] BeginLinked(int groups, BenchmarkSecurityOptions security, HttpClient http)
+    private static SiloUnderTest[] BeginLinked(int groups, BenchmarkSecurityOptions security, HttpClient http, string? build)
     {
         string s = security.IsEncrypted ? "s" : "";
         (string Url, string Link)[] addresses = [.. Enumerable.Range(0, Silos).Select(_ =>
@@ -83,7 +87,7 @@ internal sealed class SiloCluster : IFailoverCluster
             .. security.OptionsOf(isOrleans: false),
         ];
         return [.. addresses.Select((address, i) =>
-            SiloUnderTest.Begin(address.Url, http, [.. common, "--Coordinator:Cluster:SiloId", $"silo{i}"]))];
+            SiloUnderTest.Begin(address.Url, http, [.. common, "--Coordinator:Cluster:SiloId", $"silo{i}"], build))];
     }
 
     /// <summary>Returns the addresses of all silos, with the leader's silo first.</summary>
@@ -140,7 +144,7 @@ internal sealed class SiloCluster : IFailoverCluster
         _http.Dispose();
     }
 
-    private async Task BeginJoinedAsync(CancellationToken cancellationToken)
+    private async Task BeginJoinedAsync(string? build, CancellationToken cancellationToken)
     {
         for (int i = 0; i < Silos; i++)
         {
@@ -149,7 +153,8 @@ internal sealed class SiloCluster : IFailoverCluster
                 $"http{(_security.IsEncrypted ? "s" : "")}://127.0.0.1:{ServerProcess.FreePort()}",
                 _http,
                 ["--Coordinator:Host", "Orleans", "--Coordinator:Orleans:SiloName", $"silo{i}",
-                 "--Coordinator:Orleans:PrivateDatabases", $"{Silos}", .. join, .. _security.OptionsOf(isOrleans: true)]));
+                 "--Coordinator:Orleans:PrivateDatabases", $"{Silos}", .. join, .. _security.OptionsOf(isOrleans: true)],
+                build));
             // The first silo creates the cluster that the others join.
             if (i == 0)
                 await _silos[0].ReadyAsync(cancellationToken);

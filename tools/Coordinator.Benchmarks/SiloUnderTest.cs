@@ -67,7 +67,8 @@ internal sealed class SiloUnderTest : IAsyncDisposable
 
     /// <inheritdoc cref="Begin(string,string[])"/>
     /// <param name="http">A client that trusts the silo's certificate.</param>
-    public static SiloUnderTest Begin(string address, HttpClient http, params string[] options) => new(CreateFolder(), address, http, options);
+    public static SiloUnderTest Begin(string address, HttpClient http, string[] options, string? build = null) =>
+        new(CreateFolder(), address, http, options, build);
 
     /// <summary>Starts a silo with default options, without waiting for it to become ready.</summary>
     /// <param name="build">Another build of the benchmarks, or <see langword="null"/> for this build.</param>

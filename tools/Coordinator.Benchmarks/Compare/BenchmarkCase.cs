@@ -23,7 +23,8 @@ internal sealed record BenchmarkCase(string Name, int Workers)
         new("cas", 100),
         new("lease-renew", 100),
         new("keepalive", 10_000) { Connections = 10 },
-        new("watch-fanout", 1_000) { Connections = 10, Loops = 1 },
+        new("watch-fanout", 200) { Connections = 200, Loops = 1 },
+        new("watch-multiplexed", 1_000) { Connections = 10, Loops = 1 },
         new("pg-advisory-lock", 1) { Baseline = true }, new("pg-advisory-lock", 100) { Baseline = true },
         new("pg-update-lock", 1) { Baseline = true }, new("pg-update-lock", 100) { Baseline = true },
         new("distributedlock-postgres", 1) { Baseline = true }, new("distributedlock-postgres", 100) { Baseline = true },
@@ -51,4 +52,12 @@ internal sealed record BenchmarkCase(string Name, int Workers)
         "put-16k" => 16 * 1024,
         _ => 100,
     };
+
+    /// <summary>Returns a value that no system can compress or share with another write.</summary>
+    public byte[] NewValue()
+    {
+        byte[] value = new byte[ValueBytes];
+        Random.Shared.NextBytes(value);
+        return value;
+    }
 }

@@ -28,6 +28,8 @@ internal sealed class CompareCommand
     /// </returns>
     public static async Task<int> RunAsync(string[] words)
     {
+        if (!BaselineOption.TryTake(ref words, out string? baseline))
+            return 2;
         if (CompareOptions.Parse(words, out string problem) is not { } options)
         {
             Console.Error.WriteLine($"{problem}\n{CompareOptions.Usage}");
@@ -38,7 +40,7 @@ internal sealed class CompareCommand
             Console.Error.WriteLine(problem);
             return 2;
         }
-        return await StopSignals.RunAsync(stopped => new CompareCommand(options, stopped).RunAsync());
+        return await StopSignals.RunAsync(stopped => new CompareCommand(options with { BaselineBuild = baseline }, stopped).RunAsync());
     }
 
     private async Task<int> RunAsync()
@@ -53,7 +55,9 @@ internal sealed class CompareCommand
             if (_options.Rows.Any(row => !row.Baseline))
             {
                 _progress.Begin("starting etcd");
-                await using EtcdCluster etcd = await EtcdCluster.StartAsync(_stopped);
+                await using EtcdCluster etcd = await EtcdCluster.StartAsync(_options.Etcd ?? EtcdCluster.Program, _stopped);
+                _progress.Clear();
+                Console.WriteLine($"etcd {await etcd.ReadVersionAsync(_stopped)}");
                 await using ComparedSystems comparison = new(silos, host, await silos.AddressesAsync(_stopped), etcd, _options, _progress, _stopped);
                 await comparison.StartRivalsAsync();
                 if (_options.Rows.Contains(BenchmarkCase.Cold))

@@ -16,6 +16,8 @@ internal sealed record CompareOptions
                             {string.Join(",\n                    ", BenchmarkCase.Names.Chunk(5).Select(names => string.Join(", ", names)))}
           --hosts LIST      orleans, cluster; default: both
           --rivals LIST     also measure {string.Join(", ", ComparedSystemNames.All)} through their own clients; default: none
+          --etcd FILE       the etcd program; default: the one on the PATH
+          --baseline FOLDER also measure the servers of another build of this program
           --seconds N       duration of each measurement, 1 to {MaxSeconds}; default 5
           --warm-up N       seconds of warm-up load for newly started silos, 1 to {MaxSeconds}; default 60
           --rounds N        number of rounds (medians are reported), 1 to {MaxRounds}; default 3
@@ -35,6 +37,11 @@ internal sealed record CompareOptions
     public TimeSpan WarmUp { get; private init; } = TimeSpan.FromSeconds(60);
 
     public int Rounds { get; private init; } = 3;
+
+    public string? Etcd { get; private init; }
+
+    /// <summary>Another build of this program, whose servers are measured with this build's client.</summary>
+    public string? BaselineBuild { get; init; }
 
     public string? JsonFile { get; private init; }
 
@@ -77,6 +84,11 @@ internal sealed record CompareOptions
                 return this with { WarmUp = TimeSpan.FromSeconds(seconds) };
             case "--rounds" when Number(value, MaxRounds, out problem) is { } rounds:
                 return this with { Rounds = rounds };
+            case "--etcd" when File.Exists(value):
+                return this with { Etcd = Path.GetFullPath(value) };
+            case "--etcd":
+                problem = $"{option}: the file {value} does not exist.";
+                return null;
             case "--json":
                 return this with { JsonFile = value };
             case "--plots":

@@ -1,5 +1,6 @@
 using Coordinator.Benchmarks.Etcd;
 using Coordinator.Benchmarks.Rivals;
+using Coordinator.Benchmarks.Security;
 using Coordinator.Client;
 
 namespace Coordinator.Benchmarks.Compare;
@@ -23,11 +24,13 @@ internal sealed class ComparedSystems : IAsyncDisposable
     private readonly CompareOptions _options;
     private readonly ProgressBar _progress;
     private readonly CancellationToken _stopped;
-    private readonly CoordinatorClient[] _clients;
+    private readonly List<CoordinatorClient> _clients = [];
     private readonly CoordinatorBenchmarkTarget _coordinator;
     private readonly EtcdCluster _etcdCluster;
     private readonly EtcdBenchmarkTarget _etcd;
     private readonly List<ComparedSystem> _rivals = [];
+    private SiloCluster? _baselineSilos;
+    private CoordinatorBenchmarkTarget[] _baseline = [];
 
     /// <summary>Creates a comparison.</summary>
     /// <param name="endpoints">
@@ -38,14 +41,18 @@ internal sealed class ComparedSystems : IAsyncDisposable
         SiloCluster silos, string host, string[] endpoints, EtcdCluster etcd, CompareOptions options, ProgressBar progress, CancellationToken stopped)
     {
         (_options, _progress, _stopped) = (options, progress, stopped);
-        CoordinatorClientOptions client = new() { Endpoints = [.. Enumerable.Reverse(endpoints)], RequestTimeout = CoordinatorBenchmarkTarget.WaitTimeout };
-        _clients = [.. Enumerable.Range(0, BenchmarkCase.MaxConnections).Select(_ => new CoordinatorClient(client))];
-        _coordinator = new CoordinatorBenchmarkTarget(silos, host) { SharedClients = _clients };
+        _coordinator = Connect(silos, host, endpoints);
         (_etcdCluster, _etcd) = (etcd, new EtcdBenchmarkTarget(etcd));
     }
 
     public async Task StartRivalsAsync()
     {
+        if (_options.BaselineBuild is { } build)
+        {
+            _progress.Begin("starting the baseline");
+            _baselineSilos = await SiloCluster.StartAsync(_coordinator.Name == "orleans", BenchmarkSecurityOptions.None, build, _stopped);
+            _baseline = [Connect(_baselineSilos, "baseline", await _baselineSilos.AddressesAsync(_stopped))];
+        }
         foreach (string name in _options.Rivals)
         {
             _progress.Begin($"starting {name}");
@@ -63,7 +70,10 @@ internal sealed class ComparedSystems : IAsyncDisposable
         _progress.Begin("warming up");
         TimeSpan share = _options.WarmUp / WarmUpRows.Length;
         foreach (BenchmarkCase row in WarmUpRows)
-            await WorkloadRunner.WarmUpAsync(_coordinator, row, share, _stopped);
+        {
+            foreach (CoordinatorBenchmarkTarget build in _baseline.Append(_coordinator))
+                await WorkloadRunner.WarmUpAsync(build, row, share, _stopped);
+        }
         foreach (ComparedSystem rival in _rivals.Where(rival => rival.NeedsWarmUp))
         {
             BenchmarkCase[] rows = [.. WarmUpRows.Where(rival.Supports)];
@@ -75,7 +85,20 @@ internal sealed class ComparedSystems : IAsyncDisposable
     public Task<BenchmarkCaseResult> MeasureAsync(BenchmarkCase row) =>
         MeasureAsync(row, _options.Rounds, WorkloadRunner.WarmUpOf(_options.Duration), _options.Duration);
 
-    public async ValueTask DisposeAsync() => await new ParallelDisposal([.. _clients, .. _rivals]).DisposeAsync();
+    public async ValueTask DisposeAsync()
+    {
+        await new ParallelDisposal([.. _clients, .. _rivals]).DisposeAsync();
+        if (_baselineSilos is not null)
+            await _baselineSilos.DisposeAsync();
+    }
+
+    private CoordinatorBenchmarkTarget Connect(SiloCluster silos, string name, string[] endpoints)
+    {
+        CoordinatorClientOptions options = new() { Endpoints = [.. Enumerable.Reverse(endpoints)], RequestTimeout = CoordinatorBenchmarkTarget.WaitTimeout };
+        CoordinatorClient[] clients = [.. Enumerable.Range(0, BenchmarkCase.MaxConnections).Select(_ => new CoordinatorClient(options))];
+        _clients.AddRange(clients);
+        return new CoordinatorBenchmarkTarget(silos, name) { SharedClients = clients };
+    }
 
     private async Task<BenchmarkCaseResult> MeasureAsync(BenchmarkCase row, int rounds, TimeSpan warmUp, TimeSpan duration)
     {
@@ -83,6 +106,8 @@ internal sealed class ComparedSystems : IAsyncDisposable
         [
             (_coordinator.Name, () => WorkloadRunner.RunAsync(_coordinator, row, warmUp, duration, _stopped)),
             (_etcd.Name, () => WorkloadRunner.RunAsync(_etcd, row, warmUp, duration, _stopped)),
+            .. _baseline.Select(
+                build => (build.Name, (Func<Task<BenchmarkTargetResult>>)(() => WorkloadRunner.RunAsync(build, row, warmUp, duration, _stopped)))),
             .. _rivals.Where(rival => rival.Supports(row)).Select(rival => (rival.Name, (Func<Task<BenchmarkTargetResult>>)(() => MeasureRivalAsync(rival)))),
         ];
         List<BenchmarkTargetResult>[] figures = [.. systems.Select(_ => new List<BenchmarkTargetResult>())];

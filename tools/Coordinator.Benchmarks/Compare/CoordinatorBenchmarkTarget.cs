@@ -14,7 +14,7 @@ internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string hos
 
     /// <summary>
     /// The long-lived clients that all workloads use, or <see langword="null"/> to connect new clients to the leader
-    /// for each workload.
+    /// for each workload. A workload that needs more clients also connects its own.
     /// </summary>
     public CoordinatorClient[]? SharedClients { get; init; }
 
@@ -28,7 +28,7 @@ internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string hos
     {
         if (row.Name == "keepalive")
             return await RawKeepAliveSender.PrepareAsync((await cluster.AddressesAsync(cancellationToken))[0], row, cancellationToken);
-        if (SharedClients is not null)
+        if (SharedClients?.Length >= row.Connections)
             return await PrepareAsync(row, SharedClients[..row.Connections], owned: [], cancellationToken);
         CoordinatorClientOptions options = await cluster.ClientOptionsAsync("benchmark", cancellationToken);
         options.RequestTimeout = WaitTimeout;
@@ -49,7 +49,6 @@ internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string hos
     {
         CoordinatorClient ClientOf(int loop) => clients[loop % clients.Length];
         string[] keys = [.. Enumerable.Range(0, row.Loops).Select(loop => string.Create(CultureInfo.InvariantCulture, $"bench/{row.Name}/{loop}"))];
-        byte[] value = new byte[row.ValueBytes];
         switch (row.Name)
         {
             case "lock":
@@ -57,26 +56,26 @@ internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string hos
             case "lock-contended":
                 return new Workload(loop => LockOnceAsync(ClientOf(loop), keys[0]), owned);
             case "put-100" or "put-1k" or "put-16k":
-                return new Workload(loop => ClientOf(loop).Configuration.PutAsync(keys[loop], value), owned);
+                return new Workload(loop => ClientOf(loop).Configuration.PutAsync(keys[loop], row.NewValue()), owned);
             case "get-linearizable" or "get-serializable":
                 ReadOptions options = new()
                 {
                     Consistency = row.Name == "get-linearizable" ? ReadConsistency.Linearizable : ReadConsistency.Serializable,
                 };
-                await Task.WhenAll(keys.Select((key, loop) => ClientOf(loop).Configuration.PutAsync(key, value, null, cancellationToken)));
+                await Task.WhenAll(keys.Select((key, loop) => ClientOf(loop).Configuration.PutAsync(key, row.NewValue(), null, cancellationToken)));
                 return new Workload(loop => ClientOf(loop).Configuration.GetAsync(keys[loop], options), owned);
             case "cas":
                 CompareAndSetKeyWriter[] versions = [.. keys.Select((key, loop) => new CompareAndSetKeyWriter(
                     async () => (await ClientOf(loop).Configuration.GetAsync(key))?.Version ?? 0,
                     async version => (await ClientOf(loop).Configuration.PutAsync(
-                        key, value, new PutOptions { ExpectedVersion = version })).Version))];
+                        key, row.NewValue(), new PutOptions { ExpectedVersion = version })).Version))];
                 return new Workload(loop => versions[loop].ChangeAsync(), owned);
             case "lease-renew":
                 LeaseHandle[] leases = await Task.WhenAll(keys.Select((key, loop) => ClientOf(loop).Leases.AcquireAsync(
                     key, "benchmark", LeaseTtl, renews: false, cancellationToken: cancellationToken)));
                 return new Workload(loop => leases[loop].RenewAsync(), [.. owned, new ParallelDisposal(leases)]);
-            case "watch-fanout":
-                return await PrepareWatchesAsync(row, clients, owned, keys[0], value, cancellationToken);
+            case "watch-fanout" or "watch-multiplexed":
+                return await PrepareWatchesAsync(row, clients, owned, keys[0], cancellationToken);
             default:
                 throw new ArgumentException($"The silo contender does not support row {row.Name}.", nameof(row));
         }
@@ -88,7 +87,7 @@ internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string hos
     }
 
     private static async Task<Workload> PrepareWatchesAsync(
-        BenchmarkCase row, CoordinatorClient[] clients, CoordinatorClient[] owned, string key, byte[] value, CancellationToken cancellationToken)
+        BenchmarkCase row, CoordinatorClient[] clients, CoordinatorClient[] owned, string key, CancellationToken cancellationToken)
     {
         WatchFanOutBenchmark watchers = new(row.Workers);
         for (int i = 0; i < row.Workers; i++)
@@ -108,6 +107,6 @@ internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string hos
         }
         await watchers.AllArrivedAsync().WaitAsync(cancellationToken);
         return new Workload(
-            _ => watchers.NotifyAllAsync(() => clients[0].Configuration.PutAsync(key, value)), [.. owned, watchers]);
+            _ => watchers.NotifyAllAsync(() => clients[0].Configuration.PutAsync(key, row.NewValue())), [.. owned, watchers]);
     }
 }

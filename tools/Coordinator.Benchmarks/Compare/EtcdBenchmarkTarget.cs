@@ -32,8 +32,8 @@ internal sealed class EtcdBenchmarkTarget(EtcdCluster cluster) : IBenchmarkTarge
         EtcdClient ClientOf(int loop) => clients[loop % clients.Length];
         string[] names = [.. Enumerable.Range(0, row.Loops).Select(loop => $"bench/{row.Name}/{loop}")];
         ByteString[] keys = [.. names.Select(ByteString.CopyFromUtf8)];
-        ByteString value = ByteString.CopyFrom(new byte[row.ValueBytes]);
-        PutRequest[] puts = [.. keys.Select(key => new PutRequest { Key = key, Value = value })];
+        ByteString NewValue() => UnsafeByteOperations.UnsafeWrap(row.NewValue());
+        PutRequest PutOf(ByteString key) => new() { Key = key, Value = NewValue() };
         switch (row.Name)
         {
             case "lock":
@@ -51,14 +51,14 @@ internal sealed class EtcdBenchmarkTarget(EtcdCluster cluster) : IBenchmarkTarge
                     },
                     clients);
             case "put-100" or "put-1k" or "put-16k":
-                return new Workload(async loop => await ClientOf(loop).Keys.PutAsync(puts[loop]), clients);
+                return new Workload(async loop => await ClientOf(loop).Keys.PutAsync(PutOf(keys[loop])), clients);
             case "get-linearizable" or "get-serializable":
-                await Task.WhenAll(puts.Select((put, loop) => ClientOf(loop).Keys.PutAsync(put, cancellationToken: cancellationToken).ResponseAsync));
+                await Task.WhenAll(keys.Select((key, loop) => ClientOf(loop).Keys.PutAsync(PutOf(key), cancellationToken: cancellationToken).ResponseAsync));
                 RangeRequest[] gets = [.. keys.Select(key => new RangeRequest { Key = key, Serializable = row.Name == "get-serializable" })];
                 return new Workload(async loop => await ClientOf(loop).Keys.RangeAsync(gets[loop]), clients);
             case "cas":
                 CompareAndSetKeyWriter[] versions = [.. keys.Select((key, loop) => new CompareAndSetKeyWriter(
-                    () => ClientOf(loop).VersionAsync(key), version => ClientOf(loop).CompareAndSetAsync(key, value, version)))];
+                    () => ClientOf(loop).VersionAsync(key), version => ClientOf(loop).CompareAndSetAsync(key, NewValue(), version)))];
                 return new Workload(loop => versions[loop].ChangeAsync(), clients);
             case "lease-renew" or "keepalive":
                 List<long> renewed = [];
@@ -68,15 +68,15 @@ internal sealed class EtcdBenchmarkTarget(EtcdCluster cluster) : IBenchmarkTarge
                     renewed.AddRange(await Task.WhenAll(loops.Select(loop => ClientOf(loop).GrantLeaseAsync(cancellationToken))));
                 EtcdLeaseRenewer[] streams = [.. clients.Select(client => new EtcdLeaseRenewer(client))];
                 return new Workload(loop => streams[loop % streams.Length].RenewAsync(renewed[loop]), [.. clients, .. streams]);
-            case "watch-fanout":
-                return await PrepareWatchesAsync(row, clients, puts[0], cancellationToken);
+            case "watch-fanout" or "watch-multiplexed":
+                return await PrepareWatchesAsync(row, clients, keys[0], PutOf, cancellationToken);
             default:
                 throw new ArgumentException($"The etcd contender does not support row {row.Name}.", nameof(row));
         }
     }
 
     private static async Task<Workload> PrepareWatchesAsync(
-        BenchmarkCase row, EtcdClient[] clients, PutRequest put, CancellationToken cancellationToken)
+        BenchmarkCase row, EtcdClient[] clients, ByteString key, Func<ByteString, PutRequest> putOf, CancellationToken cancellationToken)
     {
         WatchFanOutBenchmark watchers = new(row.Workers);
         foreach (EtcdClient client in clients)
@@ -85,7 +85,7 @@ internal sealed class EtcdBenchmarkTarget(EtcdCluster cluster) : IBenchmarkTarge
             {
                 using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = client.Watches.Watch(cancellationToken: ended);
                 for (int i = 0; i < row.Workers / clients.Length; i++)
-                    await stream.RequestStream.WriteAsync(new WatchRequest { Create = new WatchRequest.Types.Create { Key = put.Key } }, ended);
+                    await stream.RequestStream.WriteAsync(new WatchRequest { Create = new WatchRequest.Types.Create { Key = key } }, ended);
                 await foreach (WatchResponse response in stream.ResponseStream.ReadAllAsync(ended))
                 {
                     if (response.Canceled)
@@ -97,6 +97,6 @@ internal sealed class EtcdBenchmarkTarget(EtcdCluster cluster) : IBenchmarkTarge
         }
         await watchers.AllArrivedAsync().WaitAsync(cancellationToken);
         return new Workload(
-            _ => watchers.NotifyAllAsync(async () => await clients[0].Keys.PutAsync(put)), [.. clients, watchers]);
+            _ => watchers.NotifyAllAsync(async () => await clients[0].Keys.PutAsync(putOf(key))), [.. clients, watchers]);
     }
 }

@@ -14,7 +14,7 @@ internal static class MachineDescription
     /// </summary>
     public static string Problem(CompareOptions options) =>
         !OperatingSystem.IsLinux() ? "compare requires Linux, because it reads CPU times from /proc."
-        : options.Rows.Any(row => !row.Baseline) && !HasEtcd
+        : options.Rows.Any(row => !row.Baseline) && options.Etcd is null && !HasEtcd
             ? $"{EtcdCluster.Program} was not found on the PATH. On Debian and Ubuntu, install it with apt-get install etcd-server. "
                 + $"Or select only rows that do not need it: --rows " + string.Join(
                     ',', BenchmarkCase.All.Where(row => row.Baseline).Select(row => row.Name).Distinct())

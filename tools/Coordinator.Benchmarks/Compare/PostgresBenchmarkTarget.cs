@@ -93,7 +93,7 @@ internal sealed class PostgresBenchmarkTarget(PostgresServer[] servers) : IBench
                 };
             case "fenced-append":
                 int servers = connections.Count / row.Loops;
-                byte[] data = new byte[row.ValueBytes];
+                byte[] data = row.NewValue();
                 NpgsqlCommand[] appends = await PrepareAsync(
                     connections, "INSERT INTO log (data) SELECT $1 FROM fence WHERE epoch = 1 FOR SHARE", _ => data, cancellationToken);
                 return loop => Task.WhenAll(appends[(loop * servers)..((loop + 1) * servers)].Select(ChangeOneAsync));

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.Json.Nodes;
 using Grpc.Core;
 using Grpc.Net.Client;
 
@@ -21,18 +22,24 @@ internal sealed class EtcdCluster : IFailoverCluster
 
     private readonly List<ServerProcess> _members = [];
     private readonly string _folder = Directory.CreateTempSubdirectory("coordinator-benchmark-etcd-").FullName;
+    private readonly string _program;
     private string[] _urls = [];
     private string[] _peerUrls = [];
 
-    private EtcdCluster()
-    {
-    }
+    private EtcdCluster(string program) => _program = program;
 
     public IEnumerable<int> Pids => _members.Select(member => member.Pid);
 
-    public static async Task<EtcdCluster> StartAsync(CancellationToken cancellationToken)
+    /// <summary>Asks a member for its version.</summary>
+    public async Task<string> ReadVersionAsync(CancellationToken cancellationToken)
     {
-        EtcdCluster cluster = new();
+        using HttpClient http = new();
+        return $"{JsonNode.Parse(await http.GetStringAsync(new Uri($"{_urls[0]}/version"), cancellationToken))?["etcdserver"]}";
+    }
+
+    public static async Task<EtcdCluster> StartAsync(string program, CancellationToken cancellationToken)
+    {
+        EtcdCluster cluster = new(program);
         try
         {
             cluster.Begin();
@@ -113,7 +120,7 @@ internal sealed class EtcdCluster : IFailoverCluster
     }
 
     private ServerProcess StartMember(int i) => ServerProcess.Start(
-        Program,
+        _program,
         [
             "--name", $"member{i}", "--data-dir", Path.Combine(_folder, $"member{i}"),
             "--listen-client-urls", _urls[i], "--advertise-client-urls", _urls[i],

@@ -1,4 +1,4 @@
-// Runs benchmark rows through etcd's own client. RivalDriver.cs describes the arguments and the protocol.
+// Runs benchmark rows through etcd's own client. ExternalClientDriver.cs describes the arguments and the protocol.
 package main
 
 import (
@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"math/rand"
 	"os"
 	"sort"
 	"strconv"
@@ -47,9 +48,11 @@ func operation(row string, worker int, session *concurrency.Session, valueBytes 
 	}
 	name := fmt.Sprintf("go/%s/%d", row, worker)
 	if strings.HasPrefix(row, "put") {
-		value := string(make([]byte, valueBytes))
+		value := make([]byte, valueBytes)
+		random := rand.New(rand.NewSource(time.Now().UnixNano()))
 		return func() error {
-			_, err := session.Client().Put(context.Background(), name, value)
+			random.Read(value)
+			_, err := session.Client().Put(context.Background(), name, string(value))
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ internal static class SnapshotCostBenchmark
 {
     private const int Locks = 100_000;
     private const int BatchLocks = 500;
-    private const int SettingsMegabytes = 20;
+    private static readonly State Empty = new("no settings", "fill 0");
     private static readonly NumberOption Rounds = NumberOption.Rounds with { Default = 3, Min = 0 };
 
     /// <summary>The time after the start of an instance in which its startup work ends.</summary>
@@ -29,21 +29,24 @@ internal static class SnapshotCostBenchmark
             Console.WriteLine(MachineDescription.Description);
             Console.WriteLine($"Two instances, {Locks:N0} locks, 100 at a time. The stall is the median of {rounds} takeovers, followed by each takeover.");
             await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
-            await MeasureAsync(database, program: null, megabytes: 0, rounds: 0, stopped);
-            await MeasureAsync(database, program: null, SettingsMegabytes, rounds, stopped);
-            if (baseline is not null)
-                await MeasureAsync(database, baseline, SettingsMegabytes, rounds, stopped);
+            await MeasureAsync(database, program: null, Empty, rounds: 0, stopped);
+            foreach (State state in (State[])[new("a full history", "history"), new("20 MB of random text", "fill 20")])
+            {
+                await MeasureAsync(database, program: null, state, rounds, stopped);
+                if (baseline is not null)
+                    await MeasureAsync(database, baseline, state, rounds, stopped);
+            }
         });
     }
 
-    private static async Task MeasureAsync(PostgresPrimaryStandbyPair database, string? program, int megabytes, int rounds, CancellationToken stopped)
+    private static async Task MeasureAsync(PostgresPrimaryStandbyPair database, string? program, State state, int rounds, CancellationToken stopped)
     {
         await using TakeoverAppProcessPair pair = await TakeoverAppProcessPair.StartAsync(database, ttl: null, isIsolated: false, program, stopped);
         await pair.FindPrimaryAsync(stopped);
-        await pair.Primary.RequestAsync($"fill {megabytes}");
+        await pair.Primary.RequestAsync(state.Command);
         // The settings reach the snapshot only when the first snapshot is due.
         long filledAt = await LockAsync(pair, stopped);
-        while (megabytes > 0 && await ReadSnapshotIndexAsync(pair, stopped) < filledAt)
+        while (state != Empty && await ReadSnapshotIndexAsync(pair, stopped) < filledAt)
             await LockAsync(pair, stopped);
 
         DatabaseUsage before = await DatabaseUsage.ReadAsync([pair.ConnectionString], stopped);
@@ -54,8 +57,8 @@ internal static class SnapshotCostBenchmark
             snapshots.Add(await ReadSnapshotIndexAsync(pair, stopped));
         }
         DatabaseUsage after = await DatabaseUsage.ReadAsync([pair.ConnectionString], stopped);
-        Console.Write($"{(program is null ? "This build" : "Baseline"),-12}{megabytes,3} MB of settings: "
-            + $"{(after.WalBytes - before.WalBytes) / 1e6,4:N0} MB of WAL, {snapshots.Count - 1,2} snapshots");
+        Console.Write($"{(program is null ? "This build" : "Baseline"),-12}{state.Name,20}: "
+            + $"{(after.WalBytes - before.WalBytes) / Locks,5:N0} bytes of WAL a lock, {snapshots.Count - 1,2} snapshots");
         if (rounds > 0)
         {
             long interval = snapshots.Order().Zip(snapshots.Order().Skip(1), (earlier, later) => later - earlier).Min();
@@ -98,4 +101,7 @@ internal static class SnapshotCostBenchmark
         await using NpgsqlCommand read = new("SELECT max(snapshot_index) FROM coordinator.peer", connection);
         return (long)(await read.ExecuteScalarAsync(stopped))!;
     }
+
+    /// <param name="Command">The command of the <see cref="TakeoverBenchmarkApp"/> that writes the settings.</param>
+    private sealed record State(string Name, string Command);
 }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
 using Coordinator.Benchmarks.Matrix.Load;
+using Coordinator.Benchmarks.Soak;
 using Coordinator.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -92,6 +93,9 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client, string conn
                 return "loaded";
             case ["fill", var megabytes]:
                 await FillAsync(int.Parse(megabytes, CultureInfo.InvariantCulture));
+                return "filled";
+            case ["history"]:
+                await MixedLoad.PutAsync(client, LoadWorkers, MixedLoad.HistoryPuts / LoadWorkers);
                 return "filled";
             case ["orders"]:
                 await OrdersState.CreateAsync(client, connectionString);
