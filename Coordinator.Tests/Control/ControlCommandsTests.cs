@@ -907,6 +907,21 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         Assert.DoesNotContain('\u001b', table);
     }
 
+    [Theory]
+    [InlineData(StreamingTableWriter.BatchRows)]
+    [InlineData(2 * StreamingTableWriter.BatchRows)]
+    public async Task A_long_listing_has_one_header_and_one_line_for_each_key(int count)
+    {
+        string[] keys = [.. Enumerable.Range(10_000, count).Select(number => $"long{count}/{number}")];
+        foreach (string[] batch in keys.Chunk(100))
+            await group.Client.Configuration.Transaction().Then([.. batch.Select(key => Step.Put(key, "a\nb"))]).ExecuteAsync();
+
+        string[] lines = (await Program.AskAsync("config", "ls", $"long{count}/")).Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+
+        Assert.Equal(keys.Select(key => $"{key} a⏎b   1 ").Prepend("key            value ve"), lines.Select(line => line[..23]));
+        await group.Client.Configuration.Transaction().Then(Step.DeletePrefix($"long{count}/")).ExecuteAsync();
+    }
+
     [Fact]
     public async Task Snapshot_and_certificate_commands_support_JSON_output()
     {

@@ -81,6 +81,13 @@ internal static class CommandOutputWriter
             Enrichment = new ProfileEnrichment { UseDefaultEnrichers = false },
         });
         List<IReadOnlyList<string>> all = [.. rows];
+        if (all.Count > StreamingTableWriter.BatchRows)
+        {
+            StreamingTableWriter table = new(columns);
+            all.ForEach(table.Add);
+            table.Complete();
+            return;
+        }
         bool isPlain = Console.IsOutputRedirected || (!isCut && !Fits(columns, all, console.Profile.Width));
         if (isPlain)
             console.Profile.Width = WidthOfFiles;

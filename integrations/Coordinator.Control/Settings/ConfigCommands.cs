@@ -217,33 +217,37 @@ internal static class ConfigCommands
         list.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            List<ConfigEntryOutput> entries = [];
+            StreamingTableWriter table = new(["key", "value", "version", "revision", "changed"]);
+            bool isJson = CommandOutputWriter.IsJson(parsed);
             SecretMask mask = SecretMask.ForOutput(parsed);
             long? revision = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), cancelled);
             await foreach (ConfigEntry entry in client.Configuration.ListAsync(
                 parsed.GetRequiredValue(prefix), new ReadOptions { Revision = revision }, cancelled))
             {
-                entries.Add(mask.Apply(ConfigEntryOutput.Of(entry)));
+                ConfigEntryOutput shown = mask.Apply(ConfigEntryOutput.Of(entry));
+                if (isJson)
+                    CommandOutputWriter.WriteJson(shown);
+                else
+                    table.Add(RowOf(shown));
             }
-            if (CommandOutputWriter.IsJson(parsed))
-            {
-                entries.ForEach(CommandOutputWriter.WriteJson);
+            if (isJson)
                 return ExitCode.Done;
-            }
-            if (entries.Count == 0)
+            if (table.IsEmpty)
             {
                 string nearby = revision is null
                     ? await KeyPrefixSuggester.DescribeAsync(client.Configuration, parsed.GetRequiredValue(prefix), cancelled)
                     : "";
                 await Console.Error.WriteLineAsync($"coordctl: no key begins with \"{parsed.GetValue(prefix)}\". {nearby}".TrimEnd());
             }
-            CommandOutputWriter.WriteTable(["key", "value", "version", "revision", "changed"], entries.Select(entry => (IReadOnlyList<string>)
-            [
-                entry.Key, entry.Listed, entry.Version.ToString(CultureInfo.InvariantCulture), entry.ModifyRevision.ToString(CultureInfo.InvariantCulture),
-                entry.ModifiedAt is { } at ? HumanTimeFormat.Format(at) : "",
-            ]));
+            table.Complete();
             return ExitCode.Done;
         });
         return list;
     }
+
+    private static string[] RowOf(ConfigEntryOutput entry) =>
+    [
+        entry.Key, entry.Listed, entry.Version.ToString(CultureInfo.InvariantCulture), entry.ModifyRevision.ToString(CultureInfo.InvariantCulture),
+        entry.ModifiedAt is { } at ? HumanTimeFormat.Format(at) : "",
+    ];
 }

@@ -1,0 +1,49 @@
+using System.Text;
+
+namespace Coordinator.Control;
+
+/// <summary>Writes a table of any length in constant memory.</summary>
+/// <remarks>
+/// A table of more than <see cref="BatchRows"/> rows has no borders and is written in batches. A column widens when a
+/// batch has a longer value.
+/// </remarks>
+internal sealed class StreamingTableWriter(IReadOnlyList<string> columns)
+{
+    public const int BatchRows = 1_000;
+
+    private readonly List<IReadOnlyList<string>> _batch = [];
+    private readonly int[] _widths = new int[columns.Count];
+    private bool _hasStarted;
+
+    public bool IsEmpty => _batch.Count == 0;
+
+    public void Add(IReadOnlyList<string> row)
+    {
+        if (_batch.Count == BatchRows)
+            WriteBatch();
+        _batch.Add(row);
+    }
+
+    /// <summary>Writes the remaining rows.</summary>
+    public void Complete()
+    {
+        if (_hasStarted)
+            WriteBatch();
+        else
+            CommandOutputWriter.WriteTable(columns, _batch);
+    }
+
+    private void WriteBatch()
+    {
+        if (!_hasStarted)
+            _batch.Insert(0, columns);
+        _hasStarted = true;
+        for (int i = 0; i < _widths.Length; i++)
+            _widths[i] = Math.Max(_widths[i], _batch.Max(row => row[i].Length));
+        StringBuilder text = new();
+        foreach (IReadOnlyList<string> row in _batch)
+            text.AppendJoin(' ', row.Select((cell, i) => CommandOutputWriter.Printable(cell).PadRight(_widths[i]))).AppendLine();
+        Console.Out.Write(text);
+        _batch.Clear();
+    }
+}
