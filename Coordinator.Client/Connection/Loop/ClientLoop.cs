@@ -124,7 +124,7 @@ internal sealed class ClientLoop
     /// <summary>Queues an input for the loop. After the client has stopped, calls complete immediately.</summary>
     public void Post(in ClientLoopInput input)
     {
-        if (ClientLoopInputDeferral.TryAdd(this, input) || _inbox.Post(input))
+        if (ClientLoopInputDeferral.TryAdd(this, input) || TryPostWithoutWaking(input) || _inbox.Post(input))
             return;
         if (input.Kind == ClientLoopInputKind.Submit)
             FailCall(input.Call!, null);
@@ -165,6 +165,24 @@ internal sealed class ClientLoop
     {
         if (TakeTurn(null, []))
             Wake();
+    }
+
+    /// <summary>
+    /// Queues the notification of a consumer that has read all items of a running stream. Only a later turn can add an
+    /// item or end the stream, and that turn takes the queued inputs first.
+    /// </summary>
+    private bool TryPostWithoutWaking(in ClientLoopInput input)
+    {
+        if (input is not { Kind: ClientLoopInputKind.Waits, Call: StreamConsumer consumer } || _turn.IsHeldByCurrentThread || !_turn.TryEnter())
+            return false;
+        try
+        {
+            return _calls.Contains(consumer) && consumer is { HasItems: false, Stream.IsPaused: false } && _inbox.Post(input, wakes: false);
+        }
+        finally
+        {
+            _turn.Exit();
+        }
     }
 
     private void Run()

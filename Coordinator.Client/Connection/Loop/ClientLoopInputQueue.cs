@@ -16,16 +16,17 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
     private bool _isWaiting;
     private bool _isClosed;
 
-    /// <summary>Adds an input and wakes the loop.</summary>
+    /// <summary>Adds an input, and by default wakes the loop.</summary>
     /// <returns><see langword="false"/> if <see cref="Close"/> was called and the input was dropped.</returns>
-    public bool Post(in ClientLoopInput input)
+    public bool Post(in ClientLoopInput input, bool wakes = true)
     {
         lock (_gate)
         {
             if (_isClosed)
                 return false;
             _inputs.Add(input);
-            Wake();
+            if (wakes)
+                Wake();
             return true;
         }
     }

@@ -24,6 +24,8 @@ internal sealed class StreamConsumer(StreamOperation stream) : PendingCall(strea
     /// <remarks>The end is checked first, because the last items can arrive between the two checks.</remarks>
     public bool IsDrained => Volatile.Read(ref _isOver) != 0 && _items.IsEmpty;
 
+    public bool HasItems => !_items.IsEmpty;
+
     public bool TryRead([NotNullWhen(true)] out StreamItem? item) => _items.TryDequeue(out item);
 
     /// <summary>
