@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using Coordinator.Grains;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
+using Coordinator.Server.Instances;
 using Coordinator.Server.Instances.WarmUp;
 
 namespace Coordinator.Tests.Integrations;
@@ -14,12 +15,15 @@ public sealed class FailoverJitWarmUpTests
     /// The rehearsal throws if a step fails. The precompiler does not follow virtual calls, so a new interface on the
     /// takeover path would hide the code behind it.
     /// </summary>
-    [Fact]
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
     [Trait("Category", "Slow")]
-    public void The_warm_up_rehearses_a_takeover_and_reaches_activation_loading_and_writing()
+    public void The_warm_up_rehearses_a_takeover_and_reaches_activation_loading_and_writing(bool isDirect)
     {
-        IReadOnlySet<MethodBase> compiled = FailoverJitWarmUp.Run(canContinue: () => true);
+        IReadOnlySet<MethodBase> compiled = FailoverJitWarmUp.Run(canContinue: () => true, () => isDirect);
 
+        Assert.Equal(!isDirect, compiled.Any(method => method.DeclaringType == typeof(PrimaryInstancePeers)));
         Assert.All(
             [
                 typeof(PeerActivationStore), typeof(PeerLoader), typeof(StoredRaftLogReader), typeof(DurabilityMarkerStatements), typeof(DurabilityMarkerFile),

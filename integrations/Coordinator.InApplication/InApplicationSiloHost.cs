@@ -94,7 +94,7 @@ internal sealed class InApplicationSiloHost(
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         if (!_stopping.IsCancellationRequested)
-            FailoverJitWarmUp.Start(lifecycle, new ExceptionSafeLogger(_log));
+            FailoverJitWarmUp.Start(lifecycle, () => _database?.Messages is null, new ExceptionSafeLogger(_log));
         return Task.CompletedTask;
     }
 

@@ -23,30 +23,41 @@ internal static class FailoverJitWarmUp
     /// <summary>The types that a takeover refers to, but that serve data loss, larger groups or logging.</summary>
     private static readonly FrozenSet<Type> Unused =
         [typeof(DataLossRecovery), typeof(DataLossRecoveryStore), typeof(EnvelopeCodec), typeof(PeerMessageSender), typeof(PeerHostLogMessages),
-            typeof(StorageLogMessages), typeof(OrleansLog), typeof(DurabilityMarkerLogMessages), typeof(LogIndexJump)];
+            typeof(StorageLogMessages), typeof(OrleansLog), typeof(DurabilityMarkerLogMessages), typeof(LogIndexJump), typeof(InstanceLogMessages),
+            typeof(GroupBootstrapper), typeof(SnapshotRestoreBootstrapper)];
 
     private static int _isStarted;
 
     /// <summary>Starts the warm-up on a background thread, unless it has been started before.</summary>
-    public static void Start(InstanceLifecycleDriver lifecycle, ILogger log)
+    /// <param name="isDirect">Returns whether the instance follows its primary over a direct connection.</param>
+    public static void Start(InstanceLifecycleDriver lifecycle, Func<bool> isDirect, ILogger log)
     {
         if (Interlocked.Exchange(ref _isStarted, 1) == 0)
-            new Thread(() => Run(lifecycle, log)) { IsBackground = true, Name = "Coordinator warm-up" }.UnsafeStart();
+            new Thread(() => Run(lifecycle, isDirect, log)) { IsBackground = true, Name = "Coordinator warm-up" }.UnsafeStart();
     }
 
     /// <summary>Runs the warm-up on the calling thread.</summary>
     /// <param name="canContinue">Called between steps. It can block, and returns false to end the warm-up.</param>
     /// <returns>The methods that were compiled without being run.</returns>
-    internal static IReadOnlySet<MethodBase> Run(Func<bool> canContinue)
+    internal static IReadOnlySet<MethodBase> Run(Func<bool> canContinue, Func<bool> isDirect)
     {
         JitPrecompiler compiler = new(IsFollowed, canContinue);
         if (!canContinue())
             return compiler.Found;
         ReplicaJitWarmUp.Run(
             new ServerOptions { DataFolder = "", DurabilityMarker = new(), Interfaces = new(), Peers = 1, IsApplicationInstance = true }.Replica);
-        compiler.Compile(typeof(SiloPoller), nameof(SiloPoller.CheckExitAsync));
-        compiler.Compile(typeof(PeerPlacementDirector), nameof(PeerPlacementDirector.OnAddActivation));
-        compiler.Compile(typeof(RaftPeerGrain), nameof(RaftPeerGrain.OnActivateAsync));
+        compiler.Compile(typeof(DatabaseTakeoverProver), nameof(DatabaseTakeoverProver.Prove));
+        if (isDirect())
+        {
+            compiler.Compile(typeof(SiloPoller), nameof(SiloPoller.CheckExitAsync));
+            compiler.Compile(typeof(PeerPlacementDirector), nameof(PeerPlacementDirector.OnAddActivation));
+            compiler.Compile(typeof(RaftPeerGrain), nameof(RaftPeerGrain.OnActivateAsync));
+        }
+        else
+        {
+            // The constructor starts the loop that claims the primary role and starts the peers.
+            compiler.Compile(typeof(DatabaseTransportHost), ConstructorInfo.ConstructorName);
+        }
         foreach (Type marker in (Type[])[
             typeof(SinglePeerDurabilityMarker), typeof(SharedDatabaseDurabilityMarker), typeof(TableDurabilityMarker), typeof(DurabilityMarkerFile)])
         {
@@ -92,8 +103,17 @@ internal static class FailoverJitWarmUp
         return await select.ExecuteNonQueryAsync();
     }
 
-    private static bool IsFollowed(Type type) =>
-        (type.Assembly == typeof(PeerDatabase).Assembly || type.Assembly == typeof(HostedPeer).Assembly) && !Unused.Contains(type);
+    private static bool IsFollowed(Type type) => !Unused.Contains(type)
+        && (type.Assembly == typeof(PeerDatabase).Assembly || type.Assembly == typeof(HostedPeer).Assembly
+            || type.Namespace == typeof(PrimaryInstancePeers).Namespace || IsSpecialized(type));
+
+    /// <summary>Returns whether a framework collection or task needs its own code for one of our value types.</summary>
+    private static bool IsSpecialized(Type type) =>
+        type.Namespace is "System.Collections.Generic" or "System.Collections.Concurrent" or "System.Threading.Tasks" or "System.Runtime.CompilerServices"
+        && type.GenericTypeArguments.Any(IsOwnValueType);
+
+    private static bool IsOwnValueType(Type type) => type.IsValueType && !type.IsNested
+        && (type.Namespace?.StartsWith(nameof(Coordinator), StringComparison.Ordinal) == true || type.GenericTypeArguments.Any(IsOwnValueType));
 
     private static bool WaitUntilFollowing(InstanceLifecycleDriver lifecycle)
     {
@@ -102,11 +122,11 @@ internal static class FailoverJitWarmUp
         return lifecycle.Status.State == InstanceState.Following;
     }
 
-    private static void Run(InstanceLifecycleDriver lifecycle, ILogger log)
+    private static void Run(InstanceLifecycleDriver lifecycle, Func<bool> isDirect, ILogger log)
     {
         try
         {
-            Run(() => WaitUntilFollowing(lifecycle));
+            Run(() => WaitUntilFollowing(lifecycle), isDirect);
         }
         // An unhandled exception would end the application's process.
         catch (Exception e)
