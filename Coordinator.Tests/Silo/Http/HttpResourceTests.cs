@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Text.Json;
 using Coordinator.Contracts;
+using Coordinator.Replica;
 
 namespace Coordinator.Tests.Silo;
 
@@ -43,6 +44,22 @@ public sealed class HttpResourceTests : IAsyncLifetime
         (await _silo.SendAsync("DELETE", $"/v1/sessions/{id}")).AssertProblem(ErrorCode.SessionNotFound);
         (await _silo.SendAsync("POST", $"/v1/sessions/{id}/keepalive")).AssertProblem(ErrorCode.SessionNotFound);
         (await _silo.SendAsync("GET", $"/v1/sessions/{id}")).AssertProblem(ErrorCode.SessionNotFound);
+    }
+
+    [Fact]
+    public async Task A_write_with_a_request_id_waits_while_writes_outpace_snapshots()
+    {
+        string session = await _silo.CreateSessionAsync();
+        _silo.Group.Executing = (_, _) =>
+        {
+            _silo.Group.Executing = null;
+            return Task.FromResult(new CommandAnswer { Result = new() { Error = ErrorCode.Overloaded }, Message = MemoryLimitChecker.BacklogText });
+        };
+
+        HttpReply written = await _silo.SendAsync("PUT", $"/v1/config/a?sessionId={session}&requestId=1", "1");
+
+        Assert.Equal(HttpStatusCode.OK, written.Status);
+        Assert.Null(_silo.Group.Executing);
     }
 
     [Fact]

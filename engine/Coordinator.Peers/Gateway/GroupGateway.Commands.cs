@@ -13,9 +13,6 @@ public partial class GroupGateway
 {
     private const string OverloadedText = "The server has too many pending requests. Try again later.";
 
-    private static readonly TimeSpan BacklogRetryDelay = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan BacklogTimeout = TimeSpan.FromSeconds(30);
-
     private readonly GrantWaiter _grants;
 
     private string NoLeaderText => WithOutage("No primary instance is available. The request was not executed.");
@@ -35,20 +32,8 @@ public partial class GroupGateway
         abandoned);
 
     /// <summary>Repeats a write that outpaces snapshots, because its caller has no request ID for a retry.</summary>
-    private async Task<CommandAnswer> ExecuteAfterBacklogAsync(Command command, CancellationToken abandoned)
-    {
-        long startedAt = _time.GetTimestamp();
-        while (true)
-        {
-            CommandAnswer response = await ExecuteAsync(command, NewOrigin(), abandoned);
-            if (response is not { Result.Error: ErrorCode.Overloaded, Message: MemoryLimitChecker.BacklogText }
-                || _time.GetElapsedTime(startedAt) >= BacklogTimeout)
-            {
-                return response;
-            }
-            await SingleThreadTaskCombinators.Delay(BacklogRetryDelay, _time, abandoned);
-        }
-    }
+    private Task<CommandAnswer> ExecuteAfterBacklogAsync(Command command, CancellationToken abandoned) =>
+        SnapshotBacklogWaiter.ExecuteAsync(() => ExecuteAsync(command, NewOrigin(), abandoned), _time, abandoned);
 
     private async Task<CommandAnswer> ExecuteAsync(Command command, RequestOrigin origin, CancellationToken abandoned)
     {

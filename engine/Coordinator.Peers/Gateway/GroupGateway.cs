@@ -180,7 +180,7 @@ public partial class GroupGateway : IAsyncDisposable
 
     /// <summary>Executes a command without waiting for its turn during a burst.</summary>
     internal Task<CommandAnswer> ExecuteUnqueuedAsync(Command command, CancellationToken abandoned) =>
-        command is { RequestId: 0 } and not { PutConfig: null, Transaction: null, RollBackConfig: null }
+        command.RequestId == 0 && SnapshotBacklogWaiter.AppliesTo(command)
             ? ExecuteAfterBacklogAsync(command, abandoned)
             : ExecuteAsync(command, NewOrigin(), abandoned);
 

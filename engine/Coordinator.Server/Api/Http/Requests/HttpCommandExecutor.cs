@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Peers;
 using Coordinator.Server.Access;
 
 namespace Coordinator.Server.Http;
@@ -50,14 +51,24 @@ internal static class HttpCommandExecutor
         HttpContext context, ValidatingGateway gateway, Command command, RequestFields fields)
     {
         Caller caller = ClientApiServiceResolver.CallerOf(context);
-        CommandAnswer response = command.AcquireLock is { WaitUs: not 0 }
-            ? await WaitAsync(context, gateway, command, fields, caller)
+        CommandAnswer response = command.AcquireLock is { WaitUs: not 0 } ? await WaitAsync(context, gateway, command, fields, caller)
+            : command.RequestId != 0 && SnapshotBacklogWaiter.AppliesTo(command) ? await WriteAsync(context, gateway, command, fields, caller)
             : await gateway.ExecuteAsync(fields.RequestedGroup, command, caller, context.RequestAborted);
         HttpResponseWriter.SetPositionHeaders(context, response.Position);
         if (response.Result.Error == ErrorCode.Ok)
             return response;
         await ProblemDetailsWriter.WriteAsync(context, response.Result.Error, response.Message, response.LeaderHint, quota: response.Result.Quota);
         return null;
+    }
+
+    /// <summary>Waits for snapshots as the gateway does for a write without a request id.</summary>
+    private static Task<CommandAnswer> WriteAsync(HttpContext context, ValidatingGateway gateway, Command command, RequestFields fields, Caller caller)
+    {
+        int attempts = 0;
+        // Each attempt needs its own copy, because the gateway changes the command.
+        return SnapshotBacklogWaiter.ExecuteAsync(
+            () => gateway.ExecuteAsync(fields.RequestedGroup, command.Clone(), caller, context.RequestAborted, isCounted: attempts++ == 0),
+            ClientApiServiceResolver.TimeOf(context), context.RequestAborted);
     }
 
     private static async Task<CommandAnswer> WaitAsync(
