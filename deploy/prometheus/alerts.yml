@@ -88,10 +88,10 @@ groups:
           summary: "Only {{ $value | humanize1024 }}B of disk space is free for {{ $labels.coordinator_folder }} on {{ $labels.instance }}"
 
       - alert: CoordinatorConfigurationNearlyFull
-        expr: max by (coordinator_group) (coordinator_group_configuration_size_bytes) > 614 * 1024 ^ 2
+        expr: max by (coordinator_group) (coordinator_group_configuration_used) >= 80
         labels: { severity: warning }
         annotations:
-          summary: "The configuration of group {{ $labels.coordinator_group }} has grown to {{ $value | humanize1024 }}B (limit: 768 MiB)"
+          summary: "The configuration of group {{ $labels.coordinator_group }} has grown to {{ $value }}% of its limit"
 
       - alert: CoordinatorClocksDiffer
         expr: abs(coordinator_silo_clock_offset_seconds) >= 1 or abs(coordinator_database_clock_offset_seconds) >= 1

@@ -53,6 +53,8 @@ internal sealed class GroupGauges : IDisposable
         OfGroups("coordinator.group.keys", "{key}", "The number of configuration keys.", (_, leader) => leader.Keys);
         OfGroups("coordinator.group.configuration.size", "By", "The approximate size of the configuration in a snapshot, excluding its history.",
             (_, leader) => leader.ConfigurationBytes);
+        OfLeaders("coordinator.group.configuration.used", "{percent}", "The size of the configuration as a percentage of its nearest limit.",
+            group => group.Gateway.Leader() is { } leader ? ConfigurationUsage.Of(leader).Percent : null);
 
         OfDatabase("coordinator.database.usable", "{database}", "1 if this server's databases passed their last health check, otherwise 0.",
             health => health is { Available: true, Refusals.Count: 0 } ? 1 : 0);

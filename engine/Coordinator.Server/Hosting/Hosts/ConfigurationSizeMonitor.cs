@@ -1,5 +1,5 @@
 using Coordinator.Grains;
-using Coordinator.Replica;
+using Coordinator.Peers;
 
 namespace Coordinator.Server.Hosts;
 
@@ -24,12 +24,7 @@ internal sealed partial class ConfigurationSizeMonitor : IAsyncDisposable
         {
             if (group.LeaderInProcess is not { } leader)
                 continue;
-            long bytes = leader.Status.ConfigurationBytes, limit = ReplicaOptions.ConfigurationLimit;
-            if (leader.Memory is { } memory && memory.Usage.CurrentBytesOf(group.Group) is var (own, others)
-                && memory.CurrentBytes - others - own < limit - bytes)
-            {
-                (bytes, limit) = (own, Math.Max(0, memory.CurrentBytes - others));
-            }
+            (long bytes, long limit) = ConfigurationUsage.Of(leader);
             if (bytes > limit / 10 * 8)
                 yield return (group.Group, bytes, limit);
         }
