@@ -3,6 +3,7 @@ using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Tests.Postgres;
+using Coordinator.Tests.Storage;
 using Google.Protobuf;
 
 namespace Coordinator.Tests.Peers;
@@ -20,11 +21,14 @@ public sealed class ErasedValueTests : EmbeddedGroupScenario
     [Fact]
     public async Task An_erased_value_leaves_the_dump_once_an_unavailable_peer_has_returned()
     {
+        foreach (string key in (string[])["padding/1", "padding/2"])
+            await RunAsync(new() { PutConfig = new() { Key = key, Value = ByteString.CopyFrom(new byte[StoredSnapshotText.PaddingBytes]) } });
         await RunAsync(new() { PutConfig = new() { Key = "app/Db", Value = ByteString.CopyFromUtf8(Password) } });
         // This erasure puts the current value into the snapshots.
         await RunAsync(new() { CompactConfig = new() { Key = "app/Db" } });
         await UntilAsync(warning => warning is null);
         await RunAsync(new() { PutConfig = new() { Key = "app/Db", Value = ByteString.CopyFromUtf8(Password) } });
+        Assert.True(await IsInDumpAsync());
         PeerLoop leader = Leader(), stopped = Group.Hosted.Peers.First(peer => peer != leader);
         Stop(stopped);
 
@@ -33,11 +37,12 @@ public sealed class ErasedValueTests : EmbeddedGroupScenario
 
         string cause = $"because replica {stopped.Peer.Value} (test) is unavailable.";
         await UntilAsync(warning => Assert.IsType<string>(warning).Contains(cause, StringComparison.Ordinal));
-        Assert.True(await IsInDumpAsync());
+        Assert.Contains(Password, await StoredSnapshotText.ReadAsync(ConnectionString), StringComparison.Ordinal);
         await Silo.DisposeAsync();
         Silo = await StartAsync();
         await UntilAsync(warning => warning is null);
         Assert.False(await IsInDumpAsync());
+        Assert.DoesNotContain(Password, await StoredSnapshotText.ReadAsync(ConnectionString), StringComparison.Ordinal);
     }
 
     private Task<CommandAnswer> RunAsync(Command command) => DoneAsync(() => Gateway.ExecuteAsync(command, CancellationToken.None));

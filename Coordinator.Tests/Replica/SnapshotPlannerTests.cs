@@ -29,6 +29,16 @@ public sealed class SnapshotPlannerTests
         Assert.Equal(5, EntriesUntilDue(After(1_000 * Mebibyte), entryBytes: 200));
 
     [Fact]
+    public void Snapshots_are_spaced_by_their_uncompressed_size()
+    {
+        SnapshotPlanner planner = After(0);
+        SnapshotBytes written = planner.TryBeginInstall(new Snapshot(100, new Term(1), new ConfState(), default))!;
+
+        Assert.Equal(Mebibyte, planner.Written(written.Id, new SnapshotSize(16 * Mebibyte, 17, Mebibyte))?.Pointer.Bytes);
+        Assert.Equal(20, EntriesUntilDue(planner, entryBytes: 0));
+    }
+
+    [Fact]
     public void Requested_snapshot_is_due_immediately()
     {
         SnapshotPlanner planner = After(1_000 * Mebibyte);

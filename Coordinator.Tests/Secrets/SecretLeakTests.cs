@@ -10,6 +10,7 @@ using Coordinator.Tests.Control;
 using Coordinator.Tests.Integrations;
 using Coordinator.Tests.Postgres;
 using Coordinator.Tests.Silo;
+using Coordinator.Tests.Storage;
 using Microsoft.Playwright;
 using static Coordinator.Tests.Secrets.MarkedSecretApplication;
 using static Microsoft.Playwright.Assertions;
@@ -68,6 +69,24 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
             ["GET /v1/config-history?secrets=true", "GET /v1/config/{name}", "GET /v1/config/{name}?sensitive=true", "GET /v1/config?secrets=true",
                 "GET /v1/config?watch=true", "POST /v1/txn"],
             _leaks.ToList());
+    }
+
+    [Fact]
+    public async Task A_compressed_snapshot_does_not_contain_the_secret()
+    {
+        await using MarkedSecretApplication app = new(ConnectionString, Folder);
+        await app.StartAsync();
+        await app.PlantAsync();
+        await app.Stored.PutAsync("padding/1", new byte[StoredSnapshotText.PaddingBytes]);
+        await app.Stored.PutAsync("padding/2", new byte[StoredSnapshotText.PaddingBytes]);
+
+        // An erasure makes the peer take a snapshot.
+        await RunAsync(app, isTerminal: false, "config", "erase-history", "padding/1");
+        await UntilAsync(async () => (await StoredSnapshotText.ReadAsync(ConnectionString)).Length > 2 * StoredSnapshotText.PaddingBytes);
+
+        string snapshot = await StoredSnapshotText.ReadAsync(ConnectionString);
+        Assert.Contains(Visible, snapshot, StringComparison.Ordinal);
+        Assert.False(Leaks(snapshot));
     }
 
     [Fact]
@@ -320,6 +339,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
         Assert.Contains(app.Logs, line => line.Contains(Key, StringComparison.Ordinal));
         Assert.NotEmpty(app.Traces);
         _leaks.UnionWith(app.Logs.Concat(app.Traces).Where(Leaks));
+        Search("compressed snapshots", await StoredSnapshotText.ReadAsync(ConnectionString));
         await ExecuteAsync("CHECKPOINT");
         bool hasValues = false;
         foreach (string file in new[] { Server.SocketFolder, Folder }.SelectMany(folder => Directory.GetFiles(folder, "*", SearchOption.AllDirectories)))

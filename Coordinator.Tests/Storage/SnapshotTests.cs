@@ -206,9 +206,9 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
         PeerDatabase database = await OpenBootstrappedAsync();
 
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => database.WriteSnapshotChunkAsync(
-            Key(1), 1, 1, 0, new byte[SnapshotPointer.ChunkBytes + 1], CancellationToken.None));
+            Key(1), 1, 1, 0, new byte[SnapshotChunkCodec.MaxRowBytes + 1], CancellationToken.None));
         Assert.True(await database.WriteSnapshotChunkAsync(
-            Key(1), 1, 1, 0, new byte[SnapshotPointer.ChunkBytes], CancellationToken.None));
+            Key(1), 1, 1, 0, new byte[SnapshotChunkCodec.MaxRowBytes], CancellationToken.None));
     }
 
     private static async Task<SnapshotPointer> WriteChunksAsync(

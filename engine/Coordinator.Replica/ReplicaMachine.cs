@@ -486,12 +486,16 @@ public sealed class ReplicaMachine
     /// <param name="bytes">
     /// The total size of the chunks, or <see langword="null"/> if they are not known to be durable.
     /// </param>
-    public void SnapshotWritten(long epoch, long id, long? bytes)
+    public void SnapshotWritten(long epoch, long id, long? bytes) =>
+        SnapshotStored(epoch, id, bytes is { } size ? new SnapshotSize(size, SnapshotPointer.ChunksOf(size), size) : null);
+
+    /// <summary>Reports the outcome of writing a snapshot's chunks, which the host might have compressed.</summary>
+    internal void SnapshotStored(long epoch, long id, SnapshotSize? size)
     {
         if (Service != ServiceState.Running || epoch != _replica.Stored.Epoch)
             return;
         SnapshotPlanner planner = _replica.Activation.Snapshots;
-        if (bytes is not { } written)
+        if (size is not { } written)
             planner.Failed(id);
         else if (planner.Written(id, written) is { } prepared)
             _replica.Writes.Prepare(prepared);

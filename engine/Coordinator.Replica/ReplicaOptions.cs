@@ -124,8 +124,11 @@ public sealed record ReplicaOptions
     /// </summary>
     public long SnapshotEntries { get; init; } = 50_000;
 
-    /// <summary>The number of applied bytes after which a new snapshot is due.</summary>
+    /// <summary>The number of applied bytes after which a new snapshot is due. A large state can wait longer.</summary>
     public long SnapshotBytes { get; init; } = 64L * 1024 * 1024;
+
+    /// <summary>The number of applied bytes after which a snapshot of a large state is due.</summary>
+    internal long MaxSnapshotBytes => Math.Min(MaxSnapshotStretch * SnapshotBytes, Memory?.LogBytes ?? long.MaxValue);
 
     /// <summary>
     /// The maximum total size of a group's configuration keys and values. Above this size, the leader rejects writes

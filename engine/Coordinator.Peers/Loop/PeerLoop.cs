@@ -297,7 +297,7 @@ public sealed class PeerLoop : IAsyncDisposable
                 _replica.EpochUnavailable(read.Asked);
                 break;
             case PeerLoopInput.SnapshotWritten snapshot:
-                _replica.SnapshotWritten(snapshot.Epoch, snapshot.Id, snapshot.Bytes);
+                _replica.SnapshotStored(snapshot.Epoch, snapshot.Id, snapshot.Size);
                 break;
             case PeerLoopInput.Reactivated reactivated:
                 _replica.Reactivated(reactivated.Loaded);

@@ -41,7 +41,7 @@ internal abstract record PeerLoopInput
 
     internal sealed record EpochRead(long Asked, bool Available, long? Stored) : PeerLoopInput;
 
-    internal sealed record SnapshotWritten(long Epoch, long Id, long? Bytes) : PeerLoopInput;
+    internal sealed record SnapshotWritten(long Epoch, long Id, SnapshotSize? Size) : PeerLoopInput;
 
     internal sealed record Reactivated(LoadedPeer Loaded) : PeerLoopInput;
 

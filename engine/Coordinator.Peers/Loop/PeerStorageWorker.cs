@@ -178,8 +178,8 @@ internal sealed class PeerStorageWorker(
 
     private async Task WriteSnapshotAsync(SnapshotBytes snapshot)
     {
-        long? bytes = await Snapshots.WriteAsync(snapshot, _stopping.Token);
-        post(new PeerLoopInput.SnapshotWritten(snapshot.Epoch, snapshot.Id, bytes));
+        SnapshotSize? size = await Snapshots.WriteAsync(snapshot, _stopping.Token);
+        post(new PeerLoopInput.SnapshotWritten(snapshot.Epoch, snapshot.Id, size));
     }
 
     private async Task ReadLateCopiesAsync()

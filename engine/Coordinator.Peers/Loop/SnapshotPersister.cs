@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
 using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -13,20 +14,17 @@ namespace Coordinator.Peers;
 internal sealed class SnapshotPersister(PeerKey key, PeerDatabase database, TimeProvider time, ILogger log)
 {
     /// <summary>Writes the chunks of a snapshot.</summary>
-    /// <returns>
-    /// The number of bytes written, or <see langword="null"/> if not all chunks are known to be durable.
-    /// </returns>
-    public async Task<long?> WriteAsync(SnapshotBytes snapshot, CancellationToken stopping)
+    /// <returns>The size, or <see langword="null"/> if not all chunks are known to be durable.</returns>
+    public async Task<SnapshotSize?> WriteAsync(SnapshotBytes snapshot, CancellationToken stopping)
     {
-        long bytes = 0;
-        int chunk = 0;
-        foreach (ReadOnlyMemory<byte> data in snapshot.Source.Chunks())
+        SnapshotSize size = default;
+        foreach ((ReadOnlyMemory<byte> row, int bytes) in SnapshotChunkCodec.Encode(snapshot.Source.Chunks()))
         {
-            if (!await WriteChunkAsync(snapshot, chunk++, data, stopping))
+            if (!await WriteChunkAsync(snapshot, size.Chunks, row, stopping))
                 return null;
-            bytes += data.Length;
+            size = new SnapshotSize(size.Bytes + bytes, size.Chunks + 1, size.StoredBytes + row.Length);
         }
-        return bytes;
+        return size;
     }
 
     private async Task<bool> WriteChunkAsync(SnapshotBytes snapshot, int chunk, ReadOnlyMemory<byte> data, CancellationToken stopping)

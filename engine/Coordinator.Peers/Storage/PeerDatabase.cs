@@ -360,12 +360,12 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// should retry.
     /// </summary>
     /// <param name="chunk">The zero-based chunk number.</param>
-    /// <param name="data">The chunk's data, at most <see cref="SnapshotPointer.ChunkBytes"/> bytes.</param>
+    /// <param name="data">At most <see cref="SnapshotPointer.ChunkBytes"/> bytes and a 16-byte header.</param>
     public async Task<bool> WriteSnapshotChunkAsync(
         PeerKey key, long epoch, long snapshotId, int chunk, ReadOnlyMemory<byte> data,
         CancellationToken cancellationToken)
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(data.Length, SnapshotPointer.ChunkBytes);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(data.Length, SnapshotChunkCodec.MaxRowBytes);
         ArgumentOutOfRangeException.ThrowIfNegative(chunk);
         try
         {

@@ -50,7 +50,8 @@ internal sealed class Activation
         // The replicated state and the in-memory log now hold the snapshot data and the entries, so release the loaded
         // copies.
         Stored = loaded with { Entries = [], Snapshot = loaded.Snapshot with { Data = default } };
-        Snapshots = new SnapshotPlanner(options, pointer, loaded.Epoch, state.AppliedIndex);
+        SnapshotPointer uncompressed = pointer with { Bytes = Math.Max(pointer.Bytes, loaded.Snapshot.Data.Length) };
+        Snapshots = new SnapshotPlanner(options, uncompressed, loaded.Epoch, state.AppliedIndex);
         Purger = new ErasedValuePurger(Writes, Snapshots);
     }
 

@@ -31,7 +31,8 @@ internal sealed record MemoryLimits(long HeapBytes, long OverrideBytes, IProcess
     /// <summary>The size of a group's log after which large writes wait for the snapshot in progress.</summary>
     public long BacklogBytes => 3 * LogBytes;
 
-    private long LogBytes => Math.Max(MinLogBytes, HeapBytes / 48 / Math.Min(Usage.Groups, MaxBusyGroups));
+    /// <summary>The size of a group's log after which a snapshot is due, however large the state is.</summary>
+    public long LogBytes => Math.Max(MinLogBytes, HeapBytes / 48 / Math.Min(Usage.Groups, MaxBusyGroups));
 
     /// <summary>Adds these limits to options, and shortens the log, which is also in memory.</summary>
     public ReplicaOptions ApplyTo(ReplicaOptions options) => options with

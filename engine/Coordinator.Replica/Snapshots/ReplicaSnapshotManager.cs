@@ -9,12 +9,14 @@ internal sealed class ReplicaSnapshotManager
     private readonly PeerContactTracker _peers;
     private readonly SnapshotTaker _taker = new();
     private readonly SentSnapshotTracker _sent;
+    private readonly CommonSnapshotSchedule _schedule;
 
     public ReplicaSnapshotManager(ReplicaContext replica, PeerContactTracker peers)
     {
         _replica = replica;
         _peers = peers;
         _sent = new SentSnapshotTracker(_taker);
+        _schedule = new CommonSnapshotSchedule(replica.Options);
     }
 
     /// <summary>Returns the snapshot to send to a follower.</summary>
@@ -50,12 +52,19 @@ internal sealed class ReplicaSnapshotManager
     {
         SnapshotPlanner planner = _replica.Activation.Snapshots;
         planner.Applied(entry);
+        planner.FollowsSchedule = false;
         if (_replica.State.Membership.Peers.Count <= 1)
             return;
         // While another peer is down, the group has no quorum until a restarted or moved peer has replayed its log.
         planner.LimitReplayInGroup(_replica.NowUs);
-        if (planner.IsCommonIndex(entry.Index) && _replica.Writes.Installing is null)
+        bool isDue = _schedule.Applied(entry.Data.Length, planner.IsCommonIndex(entry.Index), _replica.State.Config);
+        planner.FollowsSchedule = _schedule.LimitsBytes;
+        if (!isDue || _replica.Writes.Installing is not null)
+            return;
+        if (planner.CanTake)
             planner.Taken(_taker.Freeze(_replica.State));
+        else
+            planner.Request();
     }
 
     /// <summary>

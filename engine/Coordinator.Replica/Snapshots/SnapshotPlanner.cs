@@ -39,7 +39,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     // repeated database failures could postpone the snapshot forever, and the log would grow without bound.
     private long _entries = appliedIndex - stored.Index;
     private long _bytes;
-    private long _takenBytes;
+    private long _waitingBytes;
+    private long _writingBytes;
     private long _lastBytes = stored.Bytes;
     private bool _isRequested;
     private long? _earlyFromUs;
@@ -72,13 +73,19 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
         _bytes += entry.Data.Length;
     }
 
-    public bool IsDue => !IsInProgress && (_isRequested || _entries >= MaxEntries || _bytes >= options.SnapshotBytes);
+    /// <summary>Whether the <see cref="CommonSnapshotSchedule"/> limits the bytes between snapshots.</summary>
+    public bool FollowsSchedule { get; set; }
+
+    public bool IsDue => !IsInProgress && (_isRequested || _entries >= MaxEntries || (!FollowsSchedule && _bytes >= options.SnapshotBytes));
 
     /// <summary>
-    /// Returns whether this is an index at which the replicas of a large state take a snapshot. Such snapshots are
-    /// equal, so replicas in one process parse them only once.
+    /// Whether a snapshot can be taken now. It can follow one that is being written. It must not replace one that waits
+    /// for the log, because a lagging log would then prevent all snapshots.
     /// </summary>
-    public bool IsCommonIndex(long index) => !IsInProgress && MaxEntries > options.SnapshotEntries && index % MaxEntries == 0;
+    public bool CanTake => _waiting is null || _writing is not null;
+
+    /// <summary>Returns whether the number of entries makes all replicas of a large state take a snapshot.</summary>
+    public bool IsCommonIndex(long index) => MaxEntries > options.SnapshotEntries && index % MaxEntries == 0;
 
     // A snapshot of a large state costs as much as hundreds of thousands of log entries. Take such snapshots less often
     // to keep the cost per entry small.
@@ -89,11 +96,11 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     public bool IsIdle => !IsInProgress && !IsDue;
 
     /// <summary>The size of the entries since the stored snapshot, or 0 if no snapshot is going to reduce it.</summary>
-    public long BacklogBytes => IsInProgress ? _takenBytes + _bytes : 0;
+    public long BacklogBytes => IsInProgress ? (_writing is null ? 0 : _writingBytes) + _waitingBytes + _bytes : 0;
 
     public void Taken(FrozenState state)
     {
-        _takenBytes = _bytes;
+        _waitingBytes += _bytes;
         _waiting = SnapshotSource.Of(state);
         _isRequested = false;
         _earlyFromUs = null;
@@ -137,15 +144,14 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     public long? CountBytesBeingWritten() => _writing?.Chunks().Sum(chunk => (long)chunk.Length);
 
     /// <summary>Records that all chunks are durable.</summary>
-    /// <param name="bytes">The total number of bytes written.</param>
-    public WrittenSnapshot? Written(long id, long bytes)
+    public WrittenSnapshot? Written(long id, SnapshotSize size)
     {
         if (_writing?.Snapshot is not { } snapshot || id != _writingId)
             return null;
         _writing = null;
-        _lastBytes = bytes;
+        _lastBytes = size.Bytes;
         return new WrittenSnapshot(
-            snapshot, new SnapshotPointer(epoch, id, snapshot.Index, snapshot.Term, SnapshotPointer.ChunksOf(bytes), bytes));
+            snapshot, new SnapshotPointer(epoch, id, snapshot.Index, snapshot.Term, size.Chunks, size.StoredBytes));
     }
 
     /// <summary>
@@ -164,6 +170,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     private SnapshotBytes Begin(SnapshotSource source)
     {
         _writing = source;
+        (_writingBytes, _waitingBytes) = (_waitingBytes, 0);
         _writingId = ++_lastId;
         return new SnapshotBytes(epoch, _writingId, source);
     }

@@ -206,6 +206,9 @@ public static class FeatureLevels
     /// <summary>The level from which an old transaction in the database does not slow down a peer's writes.</summary>
     internal const int PeerRowGenerations = 12;
 
+    /// <summary>The level from which a peer compresses the snapshots in its storage.</summary>
+    internal const int CompressedSnapshots = 14;
+
     /// <summary>The highest level that this version supports.</summary>
     public const int Known = 14;
 

@@ -67,7 +67,7 @@ public sealed record PeerWrite
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SnapshotPointer(long Epoch, long Id, long Index, Term Term, int Chunks, long Bytes)
 {
-    /// <summary>The size of every chunk except the last (safety rule 8).</summary>
+    /// <summary>The size of every chunk except the last, before compression (safety rule 8).</summary>
     public const int ChunkBytes = 1024 * 1024;
 
     /// <summary>Returns the number of chunks needed for <paramref name="bytes"/> bytes.</summary>

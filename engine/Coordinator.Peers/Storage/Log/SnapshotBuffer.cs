@@ -17,6 +17,8 @@ internal sealed class SnapshotBuffer
 
     public byte[] Data { get; private set; }
 
+    public ReadOnlyMemory<byte> Appended => Data.AsMemory(0, _position);
+
     /// <summary>Adds the next chunk, which must fit.</summary>
     public void Append(ReadOnlySpan<byte> chunk)
     {

@@ -5,7 +5,7 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Stores snapshots in rows of at most <see cref="SnapshotPointer.ChunkBytes"/> bytes, called chunks.
+/// Stores snapshots in chunks of <see cref="SnapshotPointer.ChunkBytes"/> bytes, with one row for each.
 /// </summary>
 /// <remarks>
 /// A chunk is written without checking that the writing activation still owns the peer. This is safe, because each
@@ -113,8 +113,8 @@ internal static class SnapshotChunkStore
             connection);
         command.Add(key.Group).Add(key.Peer.Value).Add(pointer.Epoch).Add(pointer.Id);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
-        // The length comes from a verified row, so it is safe to allocate.
-        SnapshotBuffer buffer = Buffers.Open(key.Group, pointer.Index, pointer.Bytes);
+        SnapshotBuffer? buffer = null;
+        byte[]? decoded = null;
         byte[] bytes = [];
         long read = 0;
         int next = 0;
@@ -131,13 +131,20 @@ internal static class SnapshotChunkStore
                 throw Damaged(key, pointer, next, chunk == next ? "checksum mismatch" : "missing");
             }
 
-            if (length <= pointer.Bytes - read)
-                buffer.Append(bytes.AsSpan(0, length));
+            ReadOnlySpan<byte> row = bytes.AsSpan(0, length);
+            if (chunk == 0 && SnapshotChunkCodec.IsCompressed(row))
+                decoded = new byte[SnapshotPointer.ChunkBytes];
+            // Both sizes come from a verified row, so it is safe to allocate.
+            buffer ??= Buffers.Open(key.Group, pointer.Index, decoded is null ? pointer.Bytes : SnapshotChunkCodec.MaxBytesOf(pointer.Chunks));
             read += length;
+            if (decoded is null && read <= pointer.Bytes)
+                buffer.Append(row);
+            else if (decoded is not null && chunk < pointer.Chunks - 1)
+                buffer.Append(SnapshotChunkCodec.Decode(row, decoded) is { IsEmpty: false } data ? data : throw Damaged(key, pointer, chunk, "invalid data"));
         }
 
         return next == pointer.Chunks && read == pointer.Bytes
-            ? buffer.Data
+            ? buffer?.Appended ?? default
             : throw Damaged(
                 key, pointer, next, $"found {next} chunks with {read} bytes, expected {pointer.Chunks} chunks with {pointer.Bytes} bytes");
     }

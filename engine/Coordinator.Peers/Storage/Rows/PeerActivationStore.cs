@@ -172,7 +172,7 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
             """
             UPDATE coordinator.peer SET epoch = epoch + 1, owner = $3, activation = $4
             WHERE group_id = $1 AND peer_id = $2 AND ($6 = 0 OR storage_id <> $5 OR epoch >= $6 OR write_seq < $7)
-            RETURNING epoch, snapshot_bytes
+            RETURNING epoch, snapshot_bytes, snapshot_chunks
             """);
         var activation = Guid.NewGuid();
         command.Add(key.Group).Add(key.Peer.Value).Add(owner).Add(activation).Add(reached.StorageId).Add(reached.Epoch).Add(reached.WriteSeq);
@@ -218,7 +218,7 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
             WHERE group_id = $1 AND peer_id = $2
               AND (epoch = $3 AND activation = coalesce($8, activation) OR activation = ANY ($7))
               AND epoch >= $3 AND write_seq >= $4
-            RETURNING epoch, snapshot_bytes
+            RETURNING epoch, snapshot_bytes, snapshot_chunks
             """);
         command.Add(key.Group).Add(key.Peer.Value).Add(epoch).Add(acknowledgedWriteSeq).Add(owner)
             .Add(attempt.Activation).Add(attempt.Earlier);
@@ -229,7 +229,9 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
     private static async Task<Takeover?> ReadTakeoverAsync(NpgsqlBatch command, Guid activation)
     {
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
-        Takeover? taken = await reader.ReadAsync() ? new Takeover(reader.GetInt64(0), activation, reader.GetInt64(1)) : null;
+        Takeover? taken = await reader.ReadAsync()
+            ? new Takeover(reader.GetInt64(0), activation, Math.Max(reader.GetInt64(1), SnapshotChunkCodec.MaxBytesOf(reader.GetInt32(2))))
+            : null;
 
         // Read to the end of the results. PostgreSQL returns the row before it commits, so a commit failure is reported
         // only after the row.

@@ -57,6 +57,9 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     /// <summary>Whether this store has ever used a record of another replica.</summary>
     public bool SharesRecords { get; private set; }
 
+    /// <summary>The number of key changes since this instance was created. It is not replicated.</summary>
+    public long AppliedChanges { get; private set; }
+
     public void Join(ConfigRecordPool pool)
     {
         _pool = pool;
@@ -111,6 +114,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
         if (draft.Changes.Count == 0)
             return;
         Revision++;
+        AppliedChanges += draft.Changes.Count;
         foreach ((string named, ConfigRecord? drafted) in draft.Changes)
         {
             // Reuse the stored key string, so that the history does not keep a copy for each change.
