@@ -12,8 +12,12 @@ internal sealed class EntryRingBuffer
     private const int ChunkSize = 1 << ChunkShift;
     private const int SlotMask = ChunkSize - 1;
 
+    /// <summary>The size of the dropped entries from which it pays to copy the chunk that keeps them alive.</summary>
+    private const int MaxDroppedBytes = 256 * 1024;
+
     // Index i is in the chunk at (i >> ChunkShift) & (length - 1). The length is a power of two.
     private Entry[]?[] _chunks = new Entry[]?[4];
+    private long _droppedBytes;
 
     public EntryRingBuffer(long nextIndex) => Reset(nextIndex);
 
@@ -67,7 +71,24 @@ internal sealed class EntryRingBuffer
             _chunks[chunk & (_chunks.Length - 1)] = null;
         }
 
+        long chunkStart = firstChunkKept << ChunkShift;
+        if (First <= chunkStart)
+        {
+            _droppedBytes = 0;
+        }
+
+        for (long dropped = Math.Max(First, chunkStart); dropped <= index; dropped++)
+        {
+            _droppedBytes += this[dropped].Data.Length;
+        }
+
         First = index + 1;
+        if (_droppedBytes >= MaxDroppedBytes)
+        {
+            Entry[] kept = CopyOf(ChunkAt(index), ChunkSize);
+            Array.Clear(kept, 0, (int)(First & SlotMask));
+            (_chunks[firstChunkKept & (_chunks.Length - 1)], _droppedBytes) = (kept, 0);
+        }
     }
 
     /// <summary>Drops all entries at and after an index.</summary>
