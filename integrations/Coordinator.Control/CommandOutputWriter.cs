@@ -64,7 +64,9 @@ internal static class CommandOutputWriter
     public static JsonObject ToJson<T>(T value) => JsonSerializer.SerializeToNode(value, Format)!.AsObject();
 
     /// <summary>Writes a value as one line of JSON.</summary>
-    public static void WriteJson<T>(T value) => Console.Out.WriteLine(JsonSerializer.Serialize(value, Format));
+    public static void WriteJson<T>(T value) => Console.Out.WriteLine(ToJsonText(value));
+
+    public static string ToJsonText<T>(T value) => JsonSerializer.Serialize(value, Format);
 
     /// <summary>Writes a table.</summary>
     /// <param name="isCut">
@@ -83,7 +85,7 @@ internal static class CommandOutputWriter
         List<IReadOnlyList<string>> all = [.. rows];
         if (all.Count > StreamingTableWriter.BatchRows)
         {
-            StreamingTableWriter table = new(columns);
+            StreamingTableWriter table = new(columns, Console.Out.Write);
             all.ForEach(table.Add);
             table.Complete();
             return;

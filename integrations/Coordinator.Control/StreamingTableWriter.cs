@@ -7,7 +7,8 @@ namespace Coordinator.Control;
 /// A table of more than <see cref="BatchRows"/> rows has no borders and is written in batches. A column widens when a
 /// batch has a longer value.
 /// </remarks>
-internal sealed class StreamingTableWriter(IReadOnlyList<string> columns)
+/// <param name="write">Writes a batch to standard output.</param>
+internal sealed class StreamingTableWriter(IReadOnlyList<string> columns, Action<string> write)
 {
     public const int BatchRows = 1_000;
 
@@ -43,7 +44,7 @@ internal sealed class StreamingTableWriter(IReadOnlyList<string> columns)
         StringBuilder text = new();
         foreach (IReadOnlyList<string> row in _batch)
             text.AppendJoin(' ', row.Select((cell, i) => CommandOutputWriter.Printable(cell).PadRight(_widths[i]))).AppendLine();
-        Console.Out.Write(text);
+        write(text.ToString());
         _batch.Clear();
     }
 }

@@ -217,7 +217,8 @@ internal static class ConfigCommands
         list.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            StreamingTableWriter table = new(["key", "value", "version", "revision", "changed"]);
+            await using BackgroundOutputWriter output = new();
+            StreamingTableWriter table = new(["key", "value", "version", "revision", "changed"], output.Write);
             bool isJson = CommandOutputWriter.IsJson(parsed);
             SecretMask mask = SecretMask.ForOutput(parsed);
             long? revision = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), cancelled);
@@ -226,7 +227,7 @@ internal static class ConfigCommands
             {
                 ConfigEntryOutput shown = mask.Apply(ConfigEntryOutput.Of(entry));
                 if (isJson)
-                    CommandOutputWriter.WriteJson(shown);
+                    output.Write(CommandOutputWriter.ToJsonText(shown) + Environment.NewLine);
                 else
                     table.Add(RowOf(shown));
             }
