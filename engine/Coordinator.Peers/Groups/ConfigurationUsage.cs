@@ -4,16 +4,17 @@ using Coordinator.Replica;
 namespace Coordinator.Peers;
 
 /// <summary>The size of a group's settings, and the limit that they will reach first.</summary>
-internal readonly record struct ConfigurationUsage(long Bytes, long Limit)
+/// <param name="Percent">The used part of the group's own limit or of the process's limit, whichever is higher.</param>
+internal readonly record struct ConfigurationUsage(long Bytes, long Limit, long Percent)
 {
-    public long Percent => 100 * Bytes / Math.Max(1, Limit);
-
     public static ConfigurationUsage Of(PeerLoop leader)
     {
         long bytes = leader.Status.ConfigurationBytes, limit = ReplicaOptions.ConfigurationLimit;
-        return leader.Memory is { } memory && memory.Usage.CurrentBytesOf(leader.Key.Group) is var (own, others)
-            && memory.CurrentBytes - others - own < limit - bytes
-                ? new(own, Math.Max(0, memory.CurrentBytes - others))
-                : new(bytes, limit);
+        ConfigurationUsage usage = new(bytes, limit, 100 * bytes / limit);
+        if (leader.Memory is not { } memory)
+            return usage;
+        (long own, long others) = memory.Usage.CurrentBytesOf(leader.Key.Group);
+        long percent = 100 * (own + others) / memory.CurrentBytes;
+        return own > 0 && percent > usage.Percent ? new(own, Math.Max(0, memory.CurrentBytes - others), percent) : usage;
     }
 }

@@ -24,8 +24,8 @@ internal sealed partial class ConfigurationSizeMonitor : IAsyncDisposable
         {
             if (group.LeaderInProcess is not { } leader)
                 continue;
-            (long bytes, long limit) = ConfigurationUsage.Of(leader);
-            if (bytes > limit / 10 * 8)
+            (long bytes, long limit, long percent) = ConfigurationUsage.Of(leader);
+            if (percent >= 80)
                 yield return (group.Group, bytes, limit);
         }
     }
