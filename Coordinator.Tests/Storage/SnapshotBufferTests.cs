@@ -5,6 +5,16 @@ namespace Coordinator.Tests.Storage;
 public sealed class SnapshotBufferTests
 {
     [Fact]
+    public void A_peer_with_another_snapshot_does_not_prevent_sharing()
+    {
+        SnapshotBuffer.Pool pool = new();
+        SnapshotBuffer first = pool.Open(group: 0, index: 7, bytes: 3);
+
+        Assert.NotSame(first.Data, pool.Open(group: 0, index: 8, bytes: 3).Data);
+        Assert.Same(first.Data, pool.Open(group: 0, index: 7, bytes: 3).Data);
+    }
+
+    [Fact]
     public void Peers_share_an_array_only_while_their_chunks_are_equal()
     {
         SnapshotBuffer.Pool pool = new();

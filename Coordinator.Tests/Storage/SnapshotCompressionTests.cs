@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
-using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;

@@ -1,7 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
-using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 

@@ -29,18 +29,26 @@ internal sealed class SnapshotBuffer
         _position += chunk.Length;
     }
 
-    /// <summary>Remembers the latest array of each group, without keeping the array alive.</summary>
+    /// <summary>Remembers the arrays of loaded snapshots, without keeping them alive.</summary>
     internal sealed class Pool
     {
-        private readonly Dictionary<int, (long Index, WeakReference<byte[]> Data, Share Share)> _latest = [];
+        private readonly Dictionary<int, List<(long Index, WeakReference<byte[]> Data, Share Share)>> _byGroup = [];
 
         public SnapshotBuffer Open(int group, long index, long bytes)
         {
-            lock (_latest)
+            lock (_byGroup)
             {
-                if (!_latest.TryGetValue(group, out var latest) || latest.Index != index || !latest.Data.TryGetTarget(out byte[]? data) || data.Length != bytes)
-                    _latest[group] = latest = (index, new WeakReference<byte[]>(data = new byte[bytes]), new Share());
-                return new SnapshotBuffer(data, latest.Share);
+                if (!_byGroup.TryGetValue(group, out var loaded))
+                    _byGroup[group] = loaded = [];
+                loaded.RemoveAll(one => !one.Data.TryGetTarget(out _));
+                foreach (var one in loaded)
+                {
+                    if (one.Index == index && one.Data.TryGetTarget(out byte[]? shared) && shared.Length == bytes)
+                        return new SnapshotBuffer(shared, one.Share);
+                }
+                byte[] data = new byte[bytes];
+                loaded.Add((index, new WeakReference<byte[]>(data), new Share()));
+                return new SnapshotBuffer(data, loaded[^1].Share);
             }
         }
     }
