@@ -37,7 +37,7 @@ internal static class ContainerBenchmark
         return await StopSignals.RunAsync(async stopped =>
         {
             Console.WriteLine(MachineDescription.Description);
-            Console.WriteLine($"The stall is the median of {rounds} rounds, followed by each round.");
+            Console.WriteLine($"Each time is the median of {rounds} rounds, followed by each round.");
             await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
             foreach (var row in all.Where(row => names.Length == 0 || names.Any(name => row.Name.StartsWith(name, StringComparison.Ordinal))))
             {
@@ -73,11 +73,14 @@ internal static class ContainerBenchmark
 
     private static void Print(string build, List<ContainerResult> results)
     {
-        double[] stalls = [.. results.Select(result => result.Stall)];
-        Console.WriteLine($"  {build,-12}longest stall {Format(BenchmarkTargetResult.Median(stalls))} s ({string.Join(' ', stalls.Select(Format))}), "
+        double[] freed = [.. results.Select(result => result.FreedAfter).OfType<double>()];
+        Console.WriteLine($"  {build,-12}longest stall {Format([.. results.Select(result => result.Stall)])}, "
             + $"work kept in {results.Count(result => result.IsKept)} of {results.Count}, "
-            + $"takeovers {string.Join(' ', results.Select(result => result.Takeovers))}");
+            + $"takeovers {string.Join(' ', results.Select(result => result.Takeovers))}"
+            + (freed.Length == 0 ? "" : $", lost machine's lock free after {Format(freed)}"));
     }
+
+    private static string Format(double[] rounds) => $"{Format(BenchmarkTargetResult.Median(rounds))} s ({string.Join(' ', rounds.Select(Format))})";
 
     private static string Format(double seconds) => seconds.ToString("F1", CultureInfo.InvariantCulture);
 }

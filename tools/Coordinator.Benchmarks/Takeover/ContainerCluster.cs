@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 using Coordinator.Benchmarks.Locks;
 using Coordinator.InApplication;
@@ -8,7 +9,8 @@ namespace Coordinator.Benchmarks.Takeover;
 /// <summary>The result of one round of a <see cref="ContainerScenario"/>.</summary>
 /// <param name="Stall">The longest time for which a healthy instance got no lock, in seconds.</param>
 /// <param name="IsKept">Whether all healthy instances kept their locks, leaderships, partitions and job runs.</param>
-internal sealed record ContainerResult(double Stall, bool IsKept, long Takeovers);
+/// <param name="FreedAfter">The seconds until a lost machine's lock was free, or null if no machine was lost.</param>
+internal sealed record ContainerResult(double Stall, bool IsKept, long Takeovers, double? FreedAfter);
 
 /// <summary>
 /// The instances of one build that play the rounds of a <see cref="ContainerScenario"/> on one database. Each round
@@ -82,6 +84,9 @@ internal sealed class ContainerCluster(ContainerScenario scenario, InstanceConne
 
     private async Task<ContainerResult> MeasureAsync(ApplicationProcess[] old, ApplicationProcess[] healthy, CancellationToken stopped)
     {
+        string holdContended = $"hold contended/{old[0].Pid}";
+        if (scenario.LosesMachine)
+            await old[0].RequestAsync(holdContended);
         foreach (ApplicationProcess instance in healthy)
         {
             await instance.RequestAsync($"hold held/{instance.Pid}");
@@ -91,16 +96,24 @@ internal sealed class ContainerCluster(ContainerScenario scenario, InstanceConne
         // A failure just before a keep-alive leaves the least time for the takeover.
         await Task.Delay(TimeSpan.FromSeconds(1 + Random.Shared.NextDouble()), stopped);
         long term = await ReadTermAsync(stopped);
+        long failedAt = Stopwatch.GetTimestamp();
         await Task.WhenAll(old.Select(instance => instance.SignalAsync(scenario.LosesMachine ? "STOP" : "TERM")));
         while (!scenario.LosesMachine && !Array.TrueForAll(old, instance => instance.HasExited))
             await Task.Delay(TimeSpan.FromMilliseconds(100), stopped);
         string[] stalls = await Task.WhenAll(healthy.Select(instance => instance.RequestAsync("report")));
         // The first work after a takeover, such as a snapshot, can still delay a keep-alive.
-        await Task.Delay(SettleTime, stopped);
+        Task settled = Task.Delay(SettleTime, stopped);
+        double? freedAfter = null;
+        if (scenario.LosesMachine)
+        {
+            await healthy[0].RequestAsync(holdContended);
+            freedAfter = Stopwatch.GetElapsedTime(failedAt).TotalSeconds;
+        }
+        await settled;
         await Task.WhenAll(healthy.Select(instance => instance.RequestAsync("idle")));
         return new ContainerResult(
             stalls.Max(stall => double.Parse(stall, CultureInfo.InvariantCulture)), Array.TrueForAll(healthy, instance => !instance.LostAt.IsCompleted),
-            await ReadTermAsync(stopped) - term);
+            await ReadTermAsync(stopped) - term, freedAfter);
     }
 
     private async Task<long> ReadTermAsync(CancellationToken stopped)
