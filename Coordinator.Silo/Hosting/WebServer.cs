@@ -65,7 +65,8 @@ internal sealed class WebServer : IAsyncDisposable
             http.SecretPrefixes = options.SecretPrefixes;
             http.CheckedPrefixes = options.CheckedPrefixes;
         });
-        builder.WebHost.UseKestrelCore().UseSockets().ConfigureKestrel(ConfigureKestrel);
+        // By default, Kestrel would buffer 1 MiB for each request that waits for the RequestBodyBudget.
+        builder.WebHost.UseKestrelCore().UseSockets(sockets => sockets.MaxReadBufferSize = 128 * 1024).ConfigureKestrel(ConfigureKestrel);
         _app = builder.Build();
         _pipeline = _starting = Build(app =>
         {

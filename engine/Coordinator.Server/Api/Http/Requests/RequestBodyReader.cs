@@ -17,6 +17,9 @@ internal static class RequestBodyReader
             return null;
         if (stated == 0)
             return ReadOnlyMemory<byte>.Empty;
+        bool isReserved = stated > RequestBodyBudget.SmallBodyBytes;
+        if (isReserved)
+            await RequestBodyBudget.ReserveAsync(context, stated!.Value);
         ArrayBufferWriter<byte> body = new((int)(stated ?? 1024));
         PipeReader reader = context.Request.BodyReader;
         while (true)
@@ -33,6 +36,12 @@ internal static class RequestBodyReader
             reader.AdvanceTo(read.Buffer.End);
             if (tooLarge)
                 return null;
+            if (!isReserved && body.WrittenCount > RequestBodyBudget.SmallBodyBytes)
+            {
+                // A chunked body has no stated length.
+                await RequestBodyBudget.ReserveAsync(context, read.IsCompleted ? body.WrittenCount : maxBytes);
+                isReserved = true;
+            }
             if (read.IsCompleted)
                 return body.WrittenMemory;
         }
