@@ -923,6 +923,18 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     }
 
     [Fact]
+    public void A_long_table_aligns_wide_characters()
+    {
+        string output = "";
+        StreamingTableWriter table = new(["a", "b"], text => output += text);
+        table.Add(["日本", "x"]);
+        for (int row = 0; row < StreamingTableWriter.BatchRows; row++)
+            table.Add(["c", "y"]);
+
+        Assert.Equal(["a    b", "日本 x", "c    y"], output.Split(Environment.NewLine)[..3]);
+    }
+
+    [Fact]
     public async Task Snapshot_and_certificate_commands_support_JSON_output()
     {
         string file = Path.Combine(_folder, "a.snapshot"), certificates = Path.Combine(_folder, "certificates");

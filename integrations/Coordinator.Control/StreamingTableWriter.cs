@@ -1,4 +1,5 @@
 using System.Text;
+using Spectre.Console;
 
 namespace Coordinator.Control;
 
@@ -39,12 +40,17 @@ internal sealed class StreamingTableWriter(IReadOnlyList<string> columns, Action
         if (!_hasStarted)
             _batch.Insert(0, columns);
         _hasStarted = true;
+        (string Text, int Width)[][] rows =
+            [.. _batch.Select(row => row.Select(CommandOutputWriter.Printable).Select(cell => (cell, WidthOf(cell))).ToArray())];
         for (int i = 0; i < _widths.Length; i++)
-            _widths[i] = Math.Max(_widths[i], _batch.Max(row => row[i].Length));
+            _widths[i] = Math.Max(_widths[i], rows.Max(row => row[i].Width));
         StringBuilder text = new();
-        foreach (IReadOnlyList<string> row in _batch)
-            text.AppendJoin(' ', row.Select((cell, i) => CommandOutputWriter.Printable(cell).PadRight(_widths[i]))).AppendLine();
+        foreach ((string Text, int Width)[] row in rows)
+            text.AppendJoin(' ', row.Select((cell, i) => cell.Text.PadRight(cell.Text.Length + _widths[i] - cell.Width))).AppendLine();
         write(text.ToString());
         _batch.Clear();
     }
+
+    /// <summary>Returns the number of terminal cells, of which an East Asian character takes two.</summary>
+    private static int WidthOf(string text) => Ascii.IsValid(text) ? text.Length : text.GetCellWidth();
 }
