@@ -118,14 +118,19 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
     {
         OrleansLog.PeerActive(_log, hosted.Key.ToString(), activated.Loaded.Epoch);
         return Hosted.CreatePeer(PeerActivator.Seeded(Options.Replica, _locations.IsShared), replica => new PeerLoop(
-            replica, activated, database, _storage.Owner, _grains.Send, Gateway.SessionEnded, () => Changed(hosted), Time, _log)
+            replica, activated, database, _storage.Owner, _grains.Send, Gateway.SessionEnded, ChangeHandlerOf(hosted), Time, _log)
         {
             Addition = addition,
-            AreAllPeersLocal = Options.OwnsMembership ? null : () => _areAllPeersLocal,
+            AreAllPeersLocal = Options.OwnsMembership ? null : AreAllPeersLocal,
             RenewsStorage = Options.RenewsStorage,
             TurnEnded = Hosted.PeerStatusChanged,
         });
     }
+
+    // Lambdas in Run would share their closure with the loaded snapshot and log, and keep them alive with the peer.
+    private Action ChangeHandlerOf(HostedPeer hosted) => () => Changed(hosted);
+
+    private bool AreAllPeersLocal() => _areAllPeersLocal;
 
     /// <summary>Updates the list of local peers after a peer has started or stopped.</summary>
     public void Attach(HostedPeer hosted)

@@ -1,9 +1,11 @@
 using System.Net;
+using System.Reflection;
 using Coordinator.Client;
 using Coordinator.Client.Orleans;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
@@ -37,6 +39,25 @@ public sealed class OrleansRaftGroupTests(PostgresServer server) : SiloScenario(
             "the two remaining silos have all peers");
         await AllRunAsync(second);
         await configuration.PutAsync("second", "2");
+    }
+
+    [Fact]
+    public async Task A_running_peer_does_not_keep_its_loaded_snapshot_in_memory()
+    {
+        await AllRunAsync(Running[0]);
+        await using NpgsqlDataSource source = NpgsqlDataSource.Create(Server.ConnectionString(Database));
+        await using NpgsqlCommand read = source.CreateCommand("SELECT ARRAY[snapshot_index, snapshot_bytes] FROM coordinator.peer LIMIT 1");
+        long[] stored = (long[])(await read.ExecuteScalarAsync())!;
+        var loaded = (SnapshotBuffer.Pool)typeof(SnapshotChunkStore).GetField("Buffers", BindingFlags.NonPublic | BindingFlags.Static)!.GetValue(null)!;
+
+        // The pool returns the loaded array while that array is alive, and otherwise a new array of zeros.
+        await UntilAsync(
+            () =>
+            {
+                GC.Collect();
+                return Task.FromResult(loaded.Open(group: 0, stored[0], stored[1]).Data[0] == 0);
+            },
+            "the loaded snapshot is collected");
     }
 
     [Fact]
