@@ -11,7 +11,8 @@ namespace Coordinator.Benchmarks;
 /// <summary>
 /// Measures memory use, write stalls during snapshots, and restart time with a large state. The benchmark first runs a
 /// single silo that hosts all three peers, and measures it with 0%, 10% and 100% of the keys. The benchmark then runs
-/// three silos with one peer each. With a baseline, it measures only the full single silo of each build.
+/// three silos with one peer each. With a baseline, it measures only the full single silo of each build, and reports
+/// the medians of alternating restarts.
 /// </summary>
 internal static class LargeStateBenchmark
 {
@@ -20,6 +21,7 @@ internal static class LargeStateBenchmark
     private const int Workers = 500;
     private const int KeysPerLock = 10;
     private const int LocksPerSession = 10;
+    private const int ComparedRestarts = 5;
     private const double Mebibyte = 1 << 20;
 
     /// <summary>From this size, a snapshot is due every 200,000 entries. An average restart replays half.</summary>
@@ -39,49 +41,77 @@ internal static class LargeStateBenchmark
             + $"{"PostgreSQL MiB",15} {"stop s",10} {"restart s",9} {"CPU s",12} {"silo MiB",9}");
         if (baseline is not null)
         {
-            await MeasureAsync(() => [SiloUnderTest.BeginBuild(baseline)], keys, "baseline");
-            await MeasureAsync(() => [SiloUnderTest.BeginBuild(null)], keys);
+            await MeasureAsync(keys, ComparedRestarts, ("baseline", () => [SiloUnderTest.BeginBuild(baseline)]), ("this", BeginOne));
             return 0;
         }
         foreach (int count in (int[])[0, keys / 10, keys])
-            await MeasureAsync(() => [SiloUnderTest.BeginBuild(null)], count);
-        await MeasureAsync(() => SiloCluster.BeginLinked(groups: 1), keys);
+            await MeasureAsync(count, restarts: 1, ("this", BeginOne));
+        await MeasureAsync(keys, restarts: 1, ("this", () => SiloCluster.BeginLinked(groups: 1)));
         return 0;
+
+        static SiloUnderTest[] BeginOne() => [SiloUnderTest.BeginBuild(null)];
     }
 
-    private static async Task MeasureAsync(Func<SiloUnderTest[]> begin, int keys, string build = "this")
+    /// <summary>Fills the silos of each build, and then restarts the builds in alternating order.</summary>
+    private static async Task MeasureAsync(int keys, int restarts, params (string Name, Func<SiloUnderTest[]> Begin)[] builds)
     {
-        int locks = keys / KeysPerLock;
-        SiloUnderTest[] silos = begin();
+        List<SiloUnderTest[]> clusters = [];
         try
         {
-            await WholeAsync(silos);
-            long startedAt = Stopwatch.GetTimestamp();
-            TimeSpan longest = await FillAsync(silos[0].Address, keys, locks);
-            double filled = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
-            double memory = MemoryOf(silos);
-            int[][] servers = [.. silos.SelectMany(silo => PostgresServer.FindAll(silo.DataFolder)).Select(server => ProcessUsageReader.Tree(server.Pid))];
-            double memoryOfServers = servers.Average(ProcessUsageReader.TreeBytes) / Mebibyte;
-
-            if (keys >= LargeStateKeys)
-                await WriteAverageLogAsync(silos[0].Address, keys);
-            startedAt = Stopwatch.GetTimestamp();
-            await silos[^1].StopAsync();
-            double stopped = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
-            startedAt = Stopwatch.GetTimestamp();
-            await silos[^1].RestartAsync();
-            await WholeAsync(silos);
-            double serves = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
-            double processor = ProcessUsageReader.Of([silos[^1].Pid]).TotalSeconds;
-            await RequireAsync(silos[^1].Address, keys, locks);
-            Console.WriteLine(
-                $"{build,-8} {silos.Length,5} {keys,9} {locks,8} {locks / LocksPerSession,9} {filled,9:F1} {longest.TotalMilliseconds,17:F0} "
-                + $"{memory,9:F0} {memoryOfServers,15:F0} {stopped,10:F1} {serves,9:F1} {processor,12:F1} {MemoryOf(silos[^1..]),9:F0}");
+            List<string> fills = [];
+            foreach ((string name, Func<SiloUnderTest[]> begin) in builds)
+            {
+                clusters.Add(begin());
+                fills.Add($"{name,-8} {await MeasureFillAsync(clusters[^1], keys)}");
+            }
+            List<Restart>[] figures = [.. builds.Select(_ => new List<Restart>())];
+            for (int turn = 0; turn < restarts * builds.Length; turn++)
+                figures[turn % builds.Length].Add(await MeasureRestartAsync(clusters[turn % builds.Length], keys));
+            foreach ((string fill, List<Restart> rounds) in fills.Zip(figures))
+            {
+                double Median(Func<Restart, double> figure) => BenchmarkTargetResult.Median(rounds.Select(figure));
+                Console.WriteLine(
+                    $"{fill} {Median(one => one.Seconds),9:F1} {Median(one => one.ProcessorSeconds),12:F1} {Median(one => one.Mebibytes),9:F0}"
+                    + (restarts > 1 ? $"  (restarts: {string.Join(' ', rounds.Select(one => $"{one.Seconds:F1}"))})" : ""));
+            }
         }
         finally
         {
-            await Task.WhenAll(silos.Select(silo => silo.DisposeAsync().AsTask()));
+            await Task.WhenAll(clusters.SelectMany(silos => silos).Select(silo => silo.DisposeAsync().AsTask()));
         }
+    }
+
+    /// <summary>Fills the silos and stops the last one.</summary>
+    /// <returns>The formatted columns of the report.</returns>
+    private static async Task<string> MeasureFillAsync(SiloUnderTest[] silos, int keys)
+    {
+        int locks = keys / KeysPerLock;
+        await WholeAsync(silos);
+        long startedAt = Stopwatch.GetTimestamp();
+        TimeSpan longest = await FillAsync(silos[0].Address, keys, locks);
+        double filled = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
+        double memory = MemoryOf(silos);
+        int[][] servers = [.. silos.SelectMany(silo => PostgresServer.FindAll(silo.DataFolder)).Select(server => ProcessUsageReader.Tree(server.Pid))];
+        double memoryOfServers = servers.Average(ProcessUsageReader.TreeBytes) / Mebibyte;
+
+        if (keys >= LargeStateKeys)
+            await WriteAverageLogAsync(silos[0].Address, keys);
+        startedAt = Stopwatch.GetTimestamp();
+        await silos[^1].StopAsync();
+        return $"{silos.Length,5} {keys,9} {locks,8} {locks / LocksPerSession,9} {filled,9:F1} {longest.TotalMilliseconds,17:F0} "
+            + $"{memory,9:F0} {memoryOfServers,15:F0} {Stopwatch.GetElapsedTime(startedAt).TotalSeconds,10:F1}";
+    }
+
+    /// <summary>Starts the last silo, and stops it again so that it does not affect the next measurement.</summary>
+    private static async Task<Restart> MeasureRestartAsync(SiloUnderTest[] silos, int keys)
+    {
+        long startedAt = Stopwatch.GetTimestamp();
+        await silos[^1].RestartAsync();
+        await WholeAsync(silos);
+        Restart restart = new(Stopwatch.GetElapsedTime(startedAt).TotalSeconds, ProcessUsageReader.Of([silos[^1].Pid]).TotalSeconds, MemoryOf(silos[^1..]));
+        await RequireAsync(silos[^1].Address, keys, keys / KeysPerLock);
+        await silos[^1].StopAsync();
+        return restart;
     }
 
     /// <summary>Returns the average resident memory per silo in MiB.</summary>
@@ -190,4 +220,6 @@ internal static class LargeStateBenchmark
                 await operation(i);
         })));
     }
+
+    private sealed record Restart(double Seconds, double ProcessorSeconds, double Mebibytes);
 }

@@ -61,8 +61,15 @@ internal sealed class ComparedSystems : IAsyncDisposable
     }
 
     /// <summary>Measures the first ten seconds of load on the new servers. This can be done only once.</summary>
-    public async Task<BenchmarkCaseResult> MeasureColdAsync() =>
-        await MeasureAsync(BenchmarkCase.Cold with { Name = "lock" }, rounds: 1, TimeSpan.Zero, ColdPeriod) with { Row = BenchmarkCase.Cold };
+    public async Task<BenchmarkCaseResult> MeasureColdAsync()
+    {
+        BenchmarkCase locks = BenchmarkCase.Cold with { Name = "lock" };
+        // Warm the client on other servers. Otherwise, only the first measured build would pay for its JIT compilation.
+        _progress.Begin("warming up the client");
+        await using (SiloCluster spare = await SiloCluster.StartAsync(isOrleans: false, _stopped))
+            await WorkloadRunner.WarmUpAsync(new CoordinatorBenchmarkTarget(spare, "spare"), locks, 2 * ColdPeriod, _stopped);
+        return await MeasureAsync(locks, rounds: 1, TimeSpan.Zero, ColdPeriod) with { Row = BenchmarkCase.Cold };
+    }
 
     /// <summary>Puts load on the systems whose JIT compiler recompiles hot code. etcd is precompiled.</summary>
     public async Task WarmUpAsync()

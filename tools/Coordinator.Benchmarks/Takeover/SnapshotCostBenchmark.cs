@@ -28,19 +28,21 @@ internal static class SnapshotCostBenchmark
         {
             Console.WriteLine(MachineDescription.Description);
             Console.WriteLine($"Two instances, {Locks:N0} locks, 100 at a time. The stall is the median of {rounds} takeovers, followed by each takeover.");
-            await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
-            await MeasureAsync(database, program: null, Empty, rounds: 0, stopped);
+            await MeasureAsync(program: null, Empty, rounds: 0, stopped);
             foreach (State state in (State[])[new("a full history", "history"), new("20 MB of random text", "fill 20")])
             {
-                await MeasureAsync(database, program: null, state, rounds, stopped);
+                await MeasureAsync(program: null, state, rounds, stopped);
                 if (baseline is not null)
-                    await MeasureAsync(database, baseline, state, rounds, stopped);
+                    await MeasureAsync(baseline, state, rounds, stopped);
             }
         });
     }
 
-    private static async Task MeasureAsync(PostgresPrimaryStandbyPair database, string? program, State state, int rounds, CancellationToken stopped)
+    private static async Task MeasureAsync(string? program, State state, int rounds, CancellationToken stopped)
     {
+        // A new server has no checkpoint during the measurement. After a checkpoint, the first change of each page
+        // writes the whole page to the WAL, which would burden only the build that happens to run then.
+        await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
         await using TakeoverAppProcessPair pair = await TakeoverAppProcessPair.StartAsync(database, ttl: null, isIsolated: false, program, stopped);
         await pair.FindPrimaryAsync(stopped);
         await pair.Primary.RequestAsync(state.Command);
