@@ -5,11 +5,11 @@ using Coordinator.Client.Connection;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
 using Coordinator.Client.Telemetry;
-using DurationFormat = Coordinator.Contracts.DurationFormat;
-using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using DurationFormat = Coordinator.Contracts.DurationFormat;
+using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 
 namespace Coordinator.Configuration.Provider;
 
