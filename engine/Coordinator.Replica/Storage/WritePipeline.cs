@@ -24,6 +24,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     private long _compactedThrough = FirstStored(loaded) - 1;
     private long _compactTarget = BeforeTail(mirror, loaded.Snapshot.Pointer.Index, options.TailEntries, options.TailBytes);
     private long _commitChangedUs;
+    private long _bytesSinceSnapshot;
     private SnapshotPointer? _pointerInForce = loaded.Snapshot.Pointer;
     private Snapshot? _install;
     private WrittenSnapshot? _prepared;
@@ -195,6 +196,10 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         if (switched is not null)
             SwitchTo(switched, write.ReplaceLog);
         AppendToMirror();
+        // A large state waits longer for its next snapshot. The newer entries are then enough for slow followers, and
+        // the older ones would only take memory and delay a reactivation.
+        if (_bytesSinceSnapshot >= Math.Max(options.TailBytes, options.SnapshotBytes))
+            DropThrough(NeededFrom - 1);
         mirror.SetHardState(write.HardState);
         if (write.CompactThrough > 0)
         {
@@ -279,6 +284,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     private void SwitchTo(WrittenSnapshot switched, bool replaceLog)
     {
         _pointerInForce = switched.Pointer;
+        _bytesSinceSnapshot = 0;
         if (replaceLog)
         {
             mirror.ApplySnapshot(switched.Snapshot with { Data = default });
@@ -300,7 +306,10 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         if (_inFlightEntries.Count == 0)
             return;
         foreach (Entry entry in _inFlightEntries)
+        {
             UnwrittenBytes -= SizeOf(entry);
+            _bytesSinceSnapshot += SizeOf(entry);
+        }
         mirror.Append(CollectionsMarshal.AsSpan(_inFlightEntries));
         DurableLastIndex = _inFlightEntries[^1].Index;
         _inFlightEntries = [];
