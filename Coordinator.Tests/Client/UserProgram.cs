@@ -30,6 +30,9 @@ internal static class UserProgram
             case "hold":
                 Hold(address);
                 return 0;
+            case Storage.PausedProcessTests.ProgramName:
+                Storage.PausedProcessTests.RunProgramAsync(address).GetAwaiter().GetResult();
+                return 0;
             case StarvedPeerProgram.Name:
                 StarvedPeerProgram.Run(address);
                 return 0;

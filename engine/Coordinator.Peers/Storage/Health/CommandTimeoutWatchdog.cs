@@ -7,7 +7,7 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Enforces a timeout on a command by closing its socket (safety rule 7). After a timeout, the connection is unusable
-/// and the outcome of the command is unknown.
+/// and the outcome of the command is unknown. A pause of this process alone does not cause a timeout.
 /// </summary>
 internal static class CommandTimeoutWatchdog
 {
@@ -29,7 +29,7 @@ internal static class CommandTimeoutWatchdog
             return Run(connection, () => command().GetAwaiter().GetResult(), timeout, time, cancellationToken);
         Socket socket = NpgsqlSocketAccessor.Of(connection);
         Task<T> running = command();
-        await ((Task)running.WaitAsync(timeout, time, cancellationToken))
+        await ((Task)running.WaitAsync(timeout, PauseTolerantTimeProvider.For(time), cancellationToken))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (running.IsCompleted)
         {
@@ -61,7 +61,7 @@ internal static class CommandTimeoutWatchdog
         // The command and the timer race to take the socket, so a late timer cannot close it under the next command.
         Socket? socket = NpgsqlSocketAccessor.Of(connection);
         Socket? Take() => Interlocked.Exchange(ref socket, null);
-        using ITimer timer = DedicatedThreadTimeProvider.For(time).CreateTimer(_ => Take()?.Dispose(), null, timeout, Timeout.InfiniteTimeSpan);
+        using ITimer timer = PauseTolerantTimeProvider.ForDedicatedThread(time).CreateTimer(_ => Take()?.Dispose(), null, timeout, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration registration = cancellationToken.UnsafeRegister(_ => Take()?.Dispose(), null);
         Exception Aborted() => cancellationToken.IsCancellationRequested ? new OperationCanceledException(cancellationToken) : TimedOut(timeout);
         T result;
