@@ -66,7 +66,10 @@ public sealed class ReplicaMachine
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(loaded);
-        int level = loaded.Damage is null ? CoordinationState.ReadFeatureLevel(loaded.Snapshot.Data) : 0;
+        int level = loaded.Damage is null ? CoordinationState.PeekFeatureLevel(loaded.Snapshot.Data) : 0;
+        // Parsing verifies a supported snapshot. An unsupported level could also be the result of damage.
+        if (level > options.SupportedLevel)
+            level = CoordinationState.ReadFeatureLevel(loaded.Snapshot.Data);
         if (level > options.SupportedLevel || loaded.Damage is not null)
             loaded = loaded.WithBlankState();
         _replica = new ReplicaContext(options, loaded.Key, CoordinationState.ReadShared(loaded.Snapshot.Data, options.RecordPool), nowUs);

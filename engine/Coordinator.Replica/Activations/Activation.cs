@@ -11,6 +11,7 @@ namespace Coordinator.Replica;
 internal sealed class Activation
 {
     /// <summary>Initializes an activation from the data that was loaded from the peer's storage.</summary>
+    /// <param name="loaded">The stored data. The caller has verified the checksum of its snapshot.</param>
     /// <param name="state">The replicated state, which is retained across activations (safety rule 4).</param>
     /// <param name="number">The sequence number of this activation within the replica.</param>
     /// <param name="snapshotToSend">Provides a snapshot when Raft needs to send one.</param>
@@ -23,7 +24,7 @@ internal sealed class Activation
         SnapshotPointer pointer = loaded.Snapshot.Pointer;
         // Use the membership that is stored in the snapshot. The replicated state may already have applied a later
         // membership change, but a peer that receives the snapshot applies that change from the log.
-        ConfState members = CoordinationState.ReadMembership(loaded.Snapshot.Data).ConfState;
+        ConfState members = SnapshotHeader.Read(SnapshotReader.OpenUnverified(loaded.Snapshot.Data)).Membership.ConfState;
         var snapshot = new Snapshot(pointer.Index, pointer.Term, members, default);
         Mirror = MemoryStorage.Load(hardState, state.Membership.ConfState, snapshot, loaded.Entries.ToArray());
         Raft = new RawNode(new RaftOptions

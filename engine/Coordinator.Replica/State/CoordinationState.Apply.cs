@@ -476,7 +476,8 @@ public sealed partial class CoordinationState
     // results that are stored for retries never contain values (safety rule 14).
     private ApplyResult WithOperations(ApplyResult result)
     {
-        result.Result.Operations.AddRange(ConfigCommands.TakeOperations());
+        if (ConfigCommands.TakeOperations() is { Count: > 0 } operations)
+            result.Result.Operations.AddRange(operations);
         return result;
     }
 

@@ -12,6 +12,7 @@ internal struct StateHash(ulong value)
 {
     private const ulong Prime1 = 0x9E3779B185EBCA87;
     private const ulong Prime2 = 0xC2B2AE3D27D4EB4F;
+    private const int CharsPerWord = sizeof(ulong) / sizeof(char);
 
     public ulong Value { get; private set; } = value;
 
@@ -40,15 +41,16 @@ internal struct StateHash(ulong value)
     public void Add(string text)
     {
         Add((ulong)text.Length);
+        ReadOnlySpan<char> rest = text;
+        for (; rest.Length >= CharsPerWord; rest = rest[CharsPerWord..])
+            Add(((ulong)rest[0] << 48) | ((ulong)rest[1] << 32) | ((ulong)rest[2] << 16) | rest[3]);
+        if (rest.IsEmpty)
+            return;
+        // The last word overlaps the previous one. Stored hashes depend on that overlap.
         ulong word = 0;
-        for (int i = 0; i < text.Length; i++)
-        {
-            word = (word << 16) | text[i];
-            if ((i & 3) == 3)
-                Add(word);
-        }
-        if ((text.Length & 3) != 0)
-            Add(word);
+        foreach (char c in text.AsSpan(Math.Max(0, text.Length - CharsPerWord)))
+            word = (word << 16) | c;
+        Add(word);
     }
 
     public void Add(ReadOnlySpan<byte> bytes)

@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
 using System.Numerics;
+using Coordinator.Replica.State;
 
 namespace Coordinator.Peers.Storage;
 
@@ -43,22 +43,7 @@ internal struct RowChecksumBuilder
         return this;
     }
 
-    private void AddBytes(ReadOnlySpan<byte> bytes)
-    {
-        uint crc = _crc;
-        while (bytes.Length >= sizeof(ulong))
-        {
-            crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(bytes));
-            bytes = bytes[sizeof(ulong)..];
-        }
-
-        foreach (byte one in bytes)
-        {
-            crc = BitOperations.Crc32C(crc, one);
-        }
-
-        _crc = crc;
-    }
+    private void AddBytes(ReadOnlySpan<byte> bytes) => _crc = Crc32C.Add(_crc, bytes);
 }
 
 /// <summary>

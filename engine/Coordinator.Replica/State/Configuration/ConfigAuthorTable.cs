@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using System.Text;
 
 namespace Coordinator.Replica.State;
@@ -9,7 +8,10 @@ internal sealed class ConfigAuthorTable
     private const int MaxLength = 256;
 
     // This dictionary is never enumerated, so its order cannot affect the replicated state.
-    private readonly Dictionary<string, (string Author, int Keys)> _authors = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Usage> _authors = new(StringComparer.Ordinal);
+
+    // Consecutive keys usually have the same author, and comparing a name is much faster than hashing it.
+    private Usage? _last;
 
     public long Bytes { get; private set; }
 
@@ -20,7 +22,7 @@ internal sealed class ConfigAuthorTable
         return author.Length <= MaxLength ? author : author[..(char.IsHighSurrogate(author[MaxLength - 1]) ? MaxLength - 1 : MaxLength)];
     }
 
-    public string Intern(string author) => _authors.TryGetValue(author, out (string Author, int Keys) known) ? known.Author : author;
+    public string Intern(string author) => Find(author)?.Author ?? author;
 
     /// <summary>Counts a key of an author.</summary>
     /// <param name="keys">1 for an added key, or -1 for a removed key.</param>
@@ -28,9 +30,25 @@ internal sealed class ConfigAuthorTable
     {
         if (author.Length == 0)
             return;
-        ref (string Author, int Keys) entry = ref CollectionsMarshal.GetValueRefOrAddDefault(_authors, author, out bool exists);
-        entry = (exists ? entry.Author : author, entry.Keys + keys);
-        if (!exists || (entry.Keys == 0 && _authors.Remove(author)))
-            Bytes += keys * Encoding.UTF8.GetByteCount(author);
+        if (Find(author) is not { } usage)
+        {
+            _authors.Add(author, usage = new Usage(author));
+            Bytes += Encoding.UTF8.GetByteCount(author);
+        }
+        usage.Keys += keys;
+        if (usage.Keys > 0)
+            return;
+        _authors.Remove(author);
+        _last = null;
+        Bytes -= Encoding.UTF8.GetByteCount(author);
+    }
+
+    private Usage? Find(string author) => _last?.Author == author || _authors.TryGetValue(author, out _last) ? _last : null;
+
+    private sealed class Usage(string author)
+    {
+        public string Author => author;
+
+        public int Keys { get; set; }
     }
 }

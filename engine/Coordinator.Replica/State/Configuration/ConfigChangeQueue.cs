@@ -34,6 +34,11 @@ internal sealed class ConfigChangeQueue
     {
         int low = 0;
         int high = Count;
+        // Each put searches for the newest change and for the oldest one.
+        if (Count > 2 && this[Count - 2].Revision <= revision)
+            low = Count - 1;
+        else if (Count > 2 && this[1].Revision > revision)
+            high = 1;
         while (low < high)
         {
             int middle = (low + high) >>> 1;

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -20,7 +21,11 @@ internal sealed partial class LockTable
                 AddFirstParts(resource.Queue, claims);
             }
         }
-        claims.Sort((x, y) => x.Id.CompareTo(y.Id));
+        // Sorting a copy of the IDs reads each claim once, and not once for each comparison.
+        long[] ids = new long[claims.Count];
+        for (int i = 0; i < ids.Length; i++)
+            ids[i] = claims[i].Id;
+        ids.AsSpan().Sort(CollectionsMarshal.AsSpan(claims));
         return claims;
     }
 

@@ -104,7 +104,8 @@ internal sealed class Session(long id) : ExpiringItem(id)
     /// <summary>
     /// Returns the session's earliest grant of a resource, or <see langword="null"/> if it holds none.
     /// </summary>
-    public PerResourceLockClaim? FirstHoldingOf(LockResource resource) => HoldingsOf(resource).MinBy(part => part.Claim.Id);
+    public PerResourceLockClaim? FirstHoldingOf(LockResource resource) =>
+        resource.Holders.Count == 0 ? null : HoldingsOf(resource).MinBy(part => part.Claim.Id);
 
     /// <summary>Returns the session's grants of a resource. Their order is not part of the replicated state.</summary>
     public IEnumerable<PerResourceLockClaim> HoldingsOf(LockResource resource)

@@ -37,18 +37,21 @@ internal static class LockSnapshotSection
         var held = new List<LockClaim>();
         int count = reader.Count("the number of claims", int.MaxValue);
         long previous = 0;
+        bool hasWaited = false;
         for (int i = 0; i < count; i++)
         {
             LockClaim claim = LockClaimSerializer.Read(state, reader);
             if (claim.Id <= previous)
                 reader.Fail($"the claim of entry {claim.Id} is out of order.");
             previous = claim.Id;
+            hasWaited |= claim.IsHolding && claim.Token != claim.Id;
             if (claim.IsHolding)
                 held.Add(claim);
             else
                 RestoreWait(state, reader, claim);
         }
-        held.Sort((x, y) => x.Token != y.Token ? x.Token.CompareTo(y.Token) : x.Id.CompareTo(y.Id));
+        if (hasWaited)
+            held.Sort((x, y) => x.Token != y.Token ? x.Token.CompareTo(y.Token) : x.Id.CompareTo(y.Id));
         foreach (LockClaim claim in held)
             RestoreHolding(state, reader, claim);
         SnapshotConsistencyCheck.Check(state, reader);

@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Numerics;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using System.Text;
 using Coordinator.Contracts;
 
@@ -16,13 +18,15 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     private const int PieceBytes = 16 * 1024;
 
     private readonly byte[] _piece = new byte[PieceBytes];
+    private readonly byte[] _text = new byte[Limits.LabelBytesMax];
     private readonly Dictionary<string, int> _repeated = new(StringComparer.Ordinal);
     private int _used;
     private uint _crc = Crc32C.Start;
     private StateHash _hash = new(0);
 
     /// <summary>The hash of all bytes except the trailer. It is valid only after <see cref="Finish"/>.</summary>
-    public ulong Hash => _hash.Value;
+    /// <exception cref="InvalidOperationException">The writer has an output.</exception>
+    public ulong Hash => output is null ? _hash.Value : throw new InvalidOperationException("A snapshot writer with an output computes no hash.");
 
     /// <summary>The number of bytes written so far.</summary>
     public long Length { get; private set; }
@@ -30,23 +34,13 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     /// <summary>Whether the writer computes only <see cref="Length"/>.</summary>
     public bool OnlyCounts { get; init; }
 
-    public void Byte(byte value) => Write([value]);
+    public void Byte(byte value) => WriteRaw(value);
 
     public void Flag(bool value) => Byte(value ? (byte)1 : (byte)0);
 
-    public void Int32(int value)
-    {
-        Span<byte> bytes = stackalloc byte[sizeof(int)];
-        BinaryPrimitives.WriteInt32LittleEndian(bytes, value);
-        Write(bytes);
-    }
+    public void Int32(int value) => WriteRaw(BitConverter.IsLittleEndian ? value : BinaryPrimitives.ReverseEndianness(value));
 
-    public void Int64(long value)
-    {
-        Span<byte> bytes = stackalloc byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(bytes, value);
-        Write(bytes);
-    }
+    public void Int64(long value) => WriteRaw(BitConverter.IsLittleEndian ? value : BinaryPrimitives.ReverseEndianness(value));
 
     public void UInt128(UInt128 value)
     {
@@ -64,11 +58,7 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     /// <summary>
     /// Writes a name or label, which validation has limited to <see cref="Limits.LabelBytesMax"/> bytes.
     /// </summary>
-    public void Text(string value)
-    {
-        Span<byte> bytes = stackalloc byte[Limits.LabelBytesMax];
-        Bytes(bytes[..Encoding.UTF8.GetBytes(value, bytes)]);
-    }
+    public void Text(string value) => Bytes(value.Length == 0 ? [] : _text.AsSpan(0, Encoding.UTF8.GetBytes(value, _text)));
 
     /// <summary>Writes the number of a text, followed by the text itself at its first occurrence.</summary>
     public void RepeatedText(string value)
@@ -110,10 +100,24 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     public void Flush()
     {
         ReadOnlySpan<byte> piece = _piece.AsSpan(0, _used);
-        _crc = Crc32C.Add(_crc, piece);
-        _hash.Add(piece);
+        if (output is null)
+            _hash.Add(piece);
+        else
+            _crc = Crc32C.Add(_crc, piece);
         output?.Write(piece);
         _used = 0;
+    }
+
+    private void WriteRaw<T>(T value)
+        where T : unmanaged
+    {
+        if (!MemoryMarshal.TryWrite(_piece.AsSpan(_used), in value))
+        {
+            Write(MemoryMarshal.AsBytes(new ReadOnlySpan<T>(in value)));
+            return;
+        }
+        _used += Unsafe.SizeOf<T>();
+        Length += Unsafe.SizeOf<T>();
     }
 
     private void Write(ReadOnlySpan<byte> bytes)
