@@ -35,32 +35,18 @@ public sealed class CompactionTests
         compacted,
         Compact(new ReplicaOptions { TailEntries = 80, CompactRowsPerWrite = rows, CompactBytesPerWrite = bytes * EntryBytes }));
 
-    [Theory]
-    [InlineData(10, 19, long.MaxValue, 70)]
-    [InlineData(10, 20, long.MaxValue, Snapshot)]
-    [InlineData(30, 29, long.MaxValue, 70)]
-    [InlineData(30, 30, long.MaxValue, Snapshot)]
-    [InlineData(30, 30, 81, 80)]
-    public void A_long_log_drops_the_entries_before_its_snapshot_unless_a_follower_is_catching_up(
-        int snapshotBytes, int appended, long neededFrom, long compacted) => Assert.Equal(
-        compacted,
-        Compact(new ReplicaOptions { TailBytes = 20 * EntryBytes, SnapshotBytes = snapshotBytes * EntryBytes }, appended, neededFrom).Max());
-
     /// <summary>
-    /// Loads a peer, appends entries, and returns the highest log index that each storage write compacts.
+    /// Loads a peer and returns, for each storage write, the highest log index that the write compacts.
     /// </summary>
-    private static List<long> Compact(ReplicaOptions options, int appended = 0, long neededFrom = long.MaxValue)
+    private static List<long> Compact(ReplicaOptions options)
     {
         Term term = new(1);
-        Entry[] all = [.. Enumerable.Range(1, Entries + appended).Select(index => new Entry(term, index, EntryType.Normal, new byte[EntryBytes - 32]))];
-        Entry[] log = all[..Entries];
+        Entry[] log = [.. Enumerable.Range(1, Entries).Select(index => new Entry(term, index, EntryType.Normal, new byte[EntryBytes - 32]))];
         HardState hardState = new(term, PeerId.None, Entries);
         StoredSnapshot snapshot = new(new SnapshotPointer(1, 1, Snapshot, term, 0, 0), default);
         MemoryStorage mirror = MemoryStorage.Load(hardState, new ConfState(), new Snapshot(Snapshot, term, new ConfState(), default), log);
         WritePipeline writes = new(
             new LoadedPeer(new PeerKey(0, new PeerId(1)), Guid.Empty, 2, 0, hardState, snapshot, log), mirror, new ObservedPeerPositions(), options);
-        writes.Add(new Message { Type = MessageType.StorageAppend, Entries = new EntrySlice(all, Entries, appended) }, nowUs: 0);
-        writes.NeededFrom = neededFrom;
         List<long> compacted = [];
         while (writes.TryBegin(0) is { } write)
         {

@@ -430,6 +430,7 @@ public sealed class ReplicaMachine
             _snapshots.RetainEntriesForFollowers();
         if (_outgoing.WriteCommitted() is { } switched)
             _applier.Installed(switched);
+        _snapshots.DropOutgrownTail();
         _outgoing.Release();
     }
 
@@ -516,6 +517,7 @@ public sealed class ReplicaMachine
         ArgumentNullException.ThrowIfNull(loaded);
         if (Service != ServiceState.Suspended)
             return;
+        // This call also verifies the checksum of a snapshot that is not parsed.
         if (_applier.StopsAt(loaded.Snapshot.Data))
             return;
         if (loaded.Snapshot.Pointer.Index > State.AppliedIndex)

@@ -6,7 +6,7 @@ namespace Coordinator.Peers.Threads;
 /// </summary>
 /// <remarks>
 /// A timeout expires after four periods of a timer that skips missed periods. A pause of any length therefore uses at
-/// most half of the timeout. No safety rule can depend on these timers, which fire once and cannot be changed.
+/// most half of the timeout. No safety rule can depend on these timers, which fire once and must not be changed.
 /// </remarks>
 internal sealed class PauseTolerantTimeProvider(TimeProvider timers) : TimeProvider
 {

@@ -47,6 +47,16 @@ internal sealed class ReplicaSnapshotManager
         ? _sent.NeededFrom(_replica.Raft.GetStatus(), _replica.Options.TailEntries, HasRespondedRecently)
         : long.MaxValue;
 
+    /// <summary>
+    /// Drops the entries before the snapshot from a long log, unless a responsive follower lacks them. A large state
+    /// waits longer for its next snapshot, and those entries would take memory and delay a reactivation until then.
+    /// </summary>
+    public void DropOutgrownTail()
+    {
+        if (_replica.Writes.HasOutgrownTail && !(_replica.IsLeader && _replica.Raft.GetStatus().Progress.Any(NeedsTail)))
+            _replica.Writes.DropThrough(_replica.Writes.SnapshotInForce.Index);
+    }
+
     /// <summary>Counts an applied entry, and takes a snapshot if the other replicas also take one here.</summary>
     public void Applied(in Entry entry)
     {
@@ -96,6 +106,8 @@ internal sealed class ReplicaSnapshotManager
     public IEnumerable<Contracts.PeerDescription> DescribePurges() => ErasedValuePurger.Describe(_replica, _peers);
 
     public SavedState Save() => SavedState.Of(_replica.State, _taker.Take(_replica.State));
+
+    private bool NeedsTail(PeerProgress follower) => follower.Match < _replica.Writes.SnapshotInForce.Index && HasRespondedRecently(follower.Peer);
 
     private bool HasRespondedRecently(PeerId peer) =>
         _peers.LastContactUs(peer) is { } heardUs && _replica.NowUs - heardUs < _replica.Options.SnapshotTimeoutUs;

@@ -24,7 +24,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     private long _compactedThrough = FirstStored(loaded) - 1;
     private long _compactTarget = BeforeTail(mirror, loaded.Snapshot.Pointer.Index, options.TailEntries, options.TailBytes);
     private long _commitChangedUs;
-    private long _bytesSinceSnapshot;
+    private long _bytesSinceSnapshot = BytesAfterSnapshot(loaded);
     private SnapshotPointer? _pointerInForce = loaded.Snapshot.Pointer;
     private Snapshot? _install;
     private WrittenSnapshot? _prepared;
@@ -120,6 +120,10 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
 
     public long CompactedThrough => _compactedThrough;
 
+    /// <summary>Whether the log keeps entries before the snapshot, although a full tail was stored later.</summary>
+    public bool HasOutgrownTail =>
+        _bytesSinceSnapshot >= Math.Max(options.TailBytes, options.SnapshotBytes) && Math.Max(_compactTarget, _compactedThrough) < SnapshotInForce.Index;
+
     /// <summary>Compacts entries that the current snapshot covers, even if a slow follower could use them.</summary>
     public void DropThrough(long index) => _compactTarget = Math.Max(_compactTarget, Math.Min(index, SnapshotInForce.Index));
 
@@ -196,10 +200,6 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         if (switched is not null)
             SwitchTo(switched, write.ReplaceLog);
         AppendToMirror();
-        // A large state waits longer for its next snapshot. The newer entries are then enough for slow followers, and
-        // the older ones would only take memory and delay a reactivation.
-        if (_bytesSinceSnapshot >= Math.Max(options.TailBytes, options.SnapshotBytes))
-            DropThrough(NeededFrom - 1);
         mirror.SetHardState(write.HardState);
         if (write.CompactThrough > 0)
         {
@@ -216,6 +216,14 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         || _wanted.Term != _stored.Term || _wanted.Vote != _stored.Vote;
 
     private bool CompactionDue => _compactTarget > _compactedThrough;
+
+    private static long BytesAfterSnapshot(LoadedPeer loaded)
+    {
+        long bytes = 0;
+        for (int i = loaded.Entries.Count - 1; i >= 0 && loaded.Entries[i].Index > loaded.Snapshot.Pointer.Index; i--)
+            bytes += SizeOf(loaded.Entries[i]);
+        return bytes;
+    }
 
     private static long FirstStored(LoadedPeer loaded) =>
         loaded.Entries.Count > 0 ? loaded.Entries[0].Index : loaded.Snapshot.Pointer.Index + 1;

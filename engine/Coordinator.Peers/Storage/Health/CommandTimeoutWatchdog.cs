@@ -7,7 +7,7 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Enforces a timeout on a command by closing its socket (safety rule 7). After a timeout, the connection is unusable
-/// and the outcome of the command is unknown. A pause of this process alone does not cause a timeout.
+/// and the outcome of the command is unknown. A pause of this process uses at most half of the timeout.
 /// </summary>
 internal static class CommandTimeoutWatchdog
 {

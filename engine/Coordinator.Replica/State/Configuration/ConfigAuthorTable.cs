@@ -43,7 +43,12 @@ internal sealed class ConfigAuthorTable
         Bytes -= Encoding.UTF8.GetByteCount(author);
     }
 
-    private Usage? Find(string author) => _last?.Author == author || _authors.TryGetValue(author, out _last) ? _last : null;
+    private Usage? Find(string author)
+    {
+        if (_last?.Author != author)
+            _last = _authors.GetValueOrDefault(author);
+        return _last;
+    }
 
     private sealed class Usage(string author)
     {
