@@ -42,7 +42,8 @@ public sealed class CatchingUpTests
     [InlineData(20_000, 30_000, false)]
     public void Only_a_long_log_drops_the_entries_that_an_unresponsive_follower_lacks(int tailBytes, int snapshotBytes, bool drops)
     {
-        MachineUnderTest peer = Leader(new ReplicaOptions { SnapshotEntries = 50, TailBytes = tailBytes, SnapshotBytes = snapshotBytes, SnapshotTimeoutUs = 1_000 });
+        MachineUnderTest peer = Leader(
+            new ReplicaOptions { SnapshotEntries = 50, TailBytes = tailBytes, SnapshotBytes = snapshotBytes, SnapshotTimeoutUs = 1_000 });
         Write(peer, 60);
         peer.Turn(afterUs: 1_000);
 
