@@ -30,8 +30,16 @@ public sealed class InApplicationYieldTests(PostgresServer server) : InApplicati
             INSERT INTO coordinator_orleans.member VALUES ('coordinator', '127.0.0.1', {FreePort.Find()}, 1, 'other', 'host#1000', 3, 0, NULL, now(), now())
             """);
 
+        // The listed instance writes heartbeats until the request arrives, because a dead instance needs no request.
+        Task heartbeats = !requests ? Task.CompletedTask : UntilAsync(async () =>
+        {
+            await ExecuteAsync("UPDATE coordinator_orleans.member SET alive_at = now() WHERE generation = 1");
+            return await IsTrueAsync($"SELECT EXISTS ({RequestedAt})");
+        });
+
         // The instance joins after it has marked the listed instance as dead.
         await PutAsync(await StartAsync(Builder(environment: environment)), "1");
+        await heartbeats;
 
         Assert.Equal(requests, await IsTrueAsync($"SELECT EXISTS ({RequestedAt})"));
     }
