@@ -27,6 +27,11 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
     // must be cloned first.
     private object _owner = new();
 
+    // Where the last search found its key. A command looks up the same key several times. The position is only a hint,
+    // which is verified before each use.
+    private int _recentBlock;
+    private int _recentSlot;
+
     public int Count { get; private set; }
 
     /// <summary>
@@ -51,8 +56,7 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
     /// <param name="kept">The stored instance of the key, which callers can retain instead of their own copy.</param>
     public bool TryGet(TKey key, [MaybeNullWhen(false)] out TKey kept, [MaybeNullWhen(false)] out TValue value)
     {
-        int b = BlockFor(key);
-        int slot = b < 0 ? -1 : _blocks[b].Find(key);
+        int slot = Locate(key, out int b);
         (kept, value) = slot < 0 ? (default, default) : (_blocks[b].Keys[slot], _blocks[b].Values[slot]);
         return slot >= 0;
     }
@@ -97,8 +101,7 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
     /// <exception cref="InvalidOperationException">The key does not exist.</exception>
     public void Replace(TKey key, TValue value)
     {
-        int b = BlockFor(key);
-        int slot = b < 0 ? -1 : _blocks[b].Find(key);
+        int slot = Locate(key, out int b);
         if (slot < 0)
             throw new InvalidOperationException($"The key {key} does not exist.");
         Own(b).Values[slot] = value;
@@ -106,8 +109,7 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
 
     public bool Remove(TKey key)
     {
-        int b = BlockFor(key);
-        int slot = b < 0 ? -1 : _blocks[b].Find(key);
+        int slot = Locate(key, out int b);
         if (slot < 0)
             return false;
         Own(b).RemoveAt(slot);
@@ -133,6 +135,20 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
         int slot = _blocks[b].Find(key);
         int before = slot < 0 ? ~slot - 1 : inclusive ? slot - 1 : slot;
         return new Cursor(this, b, before);
+    }
+
+    // Returns the slot of the key in block b, or a negative number if the key does not exist.
+    private int Locate(TKey key, out int b)
+    {
+        b = _recentBlock;
+        int slot = _recentSlot;
+        if (b < _blockCount && slot < _blocks[b].Count && default(TOrder).Compare(_blocks[b].Keys[slot], key) == 0)
+            return slot;
+        b = BlockFor(key);
+        slot = b < 0 ? -1 : _blocks[b].Find(key);
+        if (slot >= 0)
+            (_recentBlock, _recentSlot) = (b, slot);
+        return slot;
     }
 
     private int BlockFor(TKey key) => BlockFor(_blocks, _blockCount, key);
