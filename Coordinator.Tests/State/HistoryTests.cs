@@ -20,6 +20,24 @@ public sealed class HistoryTests
     }
 
     [Fact]
+    public void The_history_of_a_new_key_has_no_changes_of_a_compacted_key()
+    {
+        _group.Put("a", "1");
+        _group.Put("b", "1");
+        _group.Put("b", "2");
+        Compact(3);
+        _group.Advance(1);
+        Assert.Equal(0, _group.State.Config.History.ByKey.Count);
+
+        _group.Put("c", "4");
+        _group.Put("d", "5");
+        _group.Put("c", "6");
+
+        Assert.Equal([null, "4", "4", "6"], Enumerable.Range(3, 4).Select(revision => ValueAt("c", revision)));
+        Assert.Equal([null, null, "5", "5"], Enumerable.Range(3, 4).Select(revision => ValueAt("d", revision)));
+    }
+
+    [Fact]
     public void A_paged_listing_at_a_revision_is_not_affected_by_concurrent_changes()
     {
         for (int i = 0; i < 20; i++)

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using Coordinator.Contracts;
@@ -23,8 +22,8 @@ internal readonly record struct AuditedChange(string Action, string Name, long O
 /// The metadata of the requesting session, or the description of a client without a session. It is the only information
 /// about an anonymous caller. The hash chain does not cover this value.
 /// </param>
-internal sealed record AuditEntry(
-    long Number, long EntryIndex, long AtUs, string Caller, string Address, AuditedChange Change, ByteString Hash, long UnixMs, string SessionMetadata)
+internal readonly record struct AuditEntry(
+    long Number, long EntryIndex, long AtUs, string Caller, string Address, AuditedChange Change, AuditHash Hash, long UnixMs, string SessionMetadata)
 {
     /// <summary>
     /// Returns this record's contribution to the state hash, which replicas compare to detect diverging states.
@@ -53,15 +52,9 @@ internal sealed class AuditLog : ILargeStateSection
 {
     public const int DefaultRetainedRecords = 10_000;
 
-    private const int MinDropped = 1024;
-
     private const int PieceEntries = 256;
 
-    private readonly List<AuditEntry> _entries = [];
-
-    // The index of the first retained record. Earlier records are removed from the list in batches.
-    private int _start;
-
+    private readonly BlockQueue<AuditEntry> _entries = [];
     private readonly ArrayBufferWriter<byte> _hashed = new(256);
     private string _lastCaller = "";
     private string _lastAddress = "";
@@ -73,7 +66,7 @@ internal sealed class AuditLog : ILargeStateSection
     /// <summary>The hash of the last record, even if that record is no longer retained.</summary>
     public ByteString LastHash { get; private set; } = ByteString.Empty;
 
-    public int Count => _entries.Count - _start;
+    public int Count => _entries.Count;
 
     /// <summary>The sum of the hashes of the retained records.</summary>
     ulong ILargeStateSection.Hash => _contentsHash;
@@ -81,13 +74,17 @@ internal sealed class AuditLog : ILargeStateSection
     /// <summary>The number of the oldest retained record, or <see cref="NextNumber"/> if there are none.</summary>
     public long FirstNumber => NextNumber - Count;
 
-    public IEnumerable<AuditEntry> Entries => After(0);
+    public IEnumerable<AuditEntry> Entries => _entries;
 
     /// <summary>
     /// Returns the retained records whose record number is greater than <paramref name="number"/>, without scanning the
     /// earlier records.
     /// </summary>
-    public IEnumerable<AuditEntry> After(long number) => _entries.Skip(_start + (int)Math.Clamp(number - FirstNumber + 1, 0, Count));
+    public IEnumerable<AuditEntry> After(long number)
+    {
+        for (int i = (int)Math.Clamp(number - FirstNumber + 1, 0, Count); i < Count; i++)
+            yield return _entries[i];
+    }
 
     /// <summary>
     /// Returns the retained records whose record number is less than <paramref name="number"/>, newest first. A number
@@ -96,7 +93,7 @@ internal sealed class AuditLog : ILargeStateSection
     public IEnumerable<AuditEntry> Before(long number)
     {
         for (long i = (number == 0 ? NextNumber : Math.Min(number, NextNumber)) - 1; i >= FirstNumber; i--)
-            yield return _entries[_start + (int)(i - FirstNumber)];
+            yield return _entries[(int)(i - FirstNumber)];
     }
 
     /// <summary>Appends a record.</summary>
@@ -112,12 +109,11 @@ internal sealed class AuditLog : ILargeStateSection
         Restore(new AuditEntry(
             NextNumber, context.Index, context.LogTimeUs, _lastCaller, _lastAddress, change, HashOfNext(context.Index, change),
             context.UnixMs, context.Level >= FeatureLevels.TimesOfDay ? sessionMetadata : ""));
-        for (int keptFrom = _entries.Count - (kept == 0 ? DefaultRetainedRecords : kept); _start < keptFrom; _start++)
-            _contentsHash -= _entries[_start].StateHash();
-        if (_start < Math.Max(MinDropped, Count))
-            return;
-        _entries.RemoveRange(0, _start);
-        _start = 0;
+        while (Count > (kept == 0 ? DefaultRetainedRecords : kept))
+        {
+            _contentsHash -= _entries[0].StateHash();
+            _entries.DropFirst();
+        }
     }
 
     public static string NameOf(Identity? who, int level) => who is null ? ""
@@ -130,24 +126,24 @@ internal sealed class AuditLog : ILargeStateSection
     /// </summary>
     public void StartAt(long nextNumber, ByteString lastHash) => (NextNumber, LastHash) = (nextNumber, lastHash);
 
-    public void Restore(AuditEntry entry)
+    public void Restore(in AuditEntry entry)
     {
         _entries.Add(entry);
         _contentsHash += entry.StateHash();
-        StartAt(entry.Number + 1, entry.Hash);
+        StartAt(entry.Number + 1, ByteString.CopyFrom(entry.Hash.Span));
     }
 
     public IReadOnlyList<Action<SnapshotWriter>> Share()
     {
-        AuditEntry[] entries = [.. CollectionsMarshal.AsSpan(_entries)[_start..]];
-        var pieces = new Action<SnapshotWriter>[(entries.Length + PieceEntries - 1) / PieceEntries];
+        IReadOnlyList<AuditEntry> entries = _entries.Copy();
+        var pieces = new Action<SnapshotWriter>[(entries.Count + PieceEntries - 1) / PieceEntries];
         for (int i = 0; i < pieces.Length; i++)
         {
             int first = i * PieceEntries;
             pieces[i] = writer =>
             {
-                foreach (AuditEntry entry in entries.AsSpan(first, Math.Min(PieceEntries, entries.Length - first)))
-                    AccessSnapshotSection.Write(entry, FeatureLevels.TimesOfDay, writer);
+                for (int next = first; next < Math.Min(first + PieceEntries, entries.Count); next++)
+                    AccessSnapshotSection.Write(entries[next], FeatureLevels.TimesOfDay, writer);
             };
         }
         return pieces;
@@ -164,7 +160,7 @@ internal sealed class AuditLog : ILargeStateSection
         Name = entry.Change.Name,
         OldVersion = entry.Change.OldVersion,
         NewVersion = entry.Change.NewVersion,
-        Hash = entry.Hash,
+        Hash = ByteString.CopyFrom(entry.Hash.Span),
         UnixMs = entry.UnixMs,
         SessionMetadata = entry.SessionMetadata,
     };
@@ -175,7 +171,7 @@ internal sealed class AuditLog : ILargeStateSection
     /// 64-bit little-endian integers. The caller, address, action and name follow in UTF-8, each preceded by its 32-bit
     /// length.
     /// </remarks>
-    private ByteString HashOfNext(long entryIndex, in AuditedChange change)
+    private AuditHash HashOfNext(long entryIndex, in AuditedChange change)
     {
         _hashed.ResetWrittenCount();
         _hashed.Write(LastHash.Span);
@@ -190,6 +186,6 @@ internal sealed class AuditLog : ILargeStateSection
             _hashed.Advance(sizeof(int));
             Encoding.UTF8.GetBytes(text, _hashed);
         }
-        return UnsafeByteOperations.UnsafeWrap(SHA256.HashData(_hashed.WrittenSpan));
+        return AuditHash.Of(SHA256.HashData(_hashed.WrittenSpan));
     }
 }

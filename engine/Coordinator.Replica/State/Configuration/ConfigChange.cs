@@ -4,7 +4,7 @@ namespace Coordinator.Replica.State;
 /// The change that one revision made to one key. <see cref="Before"/> and <see cref="After"/> are never both
 /// <see langword="null"/>, and <see cref="After"/> was written by this revision.
 /// </summary>
-internal sealed class ConfigChange(string key, long revision, long logTimeUs, long unixMs, ConfigRecord? before, ConfigRecord? after, string author)
+internal readonly struct ConfigChange(string key, long revision, long logTimeUs, long unixMs, ConfigRecord? before, ConfigRecord? after, string author)
 {
     public string Key { get; } = key;
 
@@ -32,10 +32,10 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
     /// difference between two such sums is the hash of the changes in between. After a compaction, one subtraction is
     /// therefore enough to update the hash of the history.
     /// </summary>
-    public ulong HashThrough { get; set; }
+    public ulong HashThrough { get; init; }
 
     /// <summary>The running sum of <see cref="Bytes"/>, analogous to <see cref="HashThrough"/>.</summary>
-    public long BytesThrough { get; set; }
+    public long BytesThrough { get; init; }
 
     /// <summary>
     /// The number of bytes that this change adds to the history. It is the total size of the key, the previous value

@@ -1,60 +1,39 @@
 namespace Coordinator.Replica.State;
 
-/// <summary>A queue of changes in revision order. Changes are added at the end and dropped from the front.</summary>
-internal sealed class ConfigChangeQueue
+/// <summary>The changes of one key in revision order, stored as their positions among the changes of all keys.</summary>
+internal sealed class ConfigChangeQueue(BlockQueue<ConfigChange> all)
 {
-    private ConfigChange?[] _items = [];
+    private (long Revision, long Position)[] _items = [];
     private int _start;
 
     public int Count { get; private set; }
 
-    public ConfigChange this[int i] => _items[_start + i]!;
+    public ref readonly ConfigChange this[int i] => ref all[(int)(_items[_start + i].Position - all.Dropped)];
 
-    /// <summary>Returns a copy of the changes from an index to the end.</summary>
-    public ConfigChange[] From(int first) => _items[(_start + first)..(_start + Count)]!;
-
-    public void Add(ConfigChange change)
+    /// <summary>Adds the newest of all changes, which must belong to this key.</summary>
+    public void AddNewest()
     {
         if (_start + Count == _items.Length)
             MakeRoom();
-        _items[_start + Count++] = change;
+        _items[_start + Count++] = (all[^1].Revision, all.Dropped + all.Count - 1);
     }
 
     public void DropFirst()
     {
-        _items[_start++] = null;
+        _start++;
         if (--Count == 0)
-            (_items, _start) = ([], 0);
+            (_items, _start) = (_items.Length == 1 ? _items : [], 0);
     }
 
     /// <summary>
     /// Returns the index of the first change after a revision, or <see cref="Count"/> if there is none.
     /// </summary>
-    public int FirstAbove(long revision)
-    {
-        int low = 0;
-        int high = Count;
-        // Each put searches for the newest change and for the oldest one.
-        if (Count > 2 && this[Count - 2].Revision <= revision)
-            low = Count - 1;
-        else if (Count > 2 && this[1].Revision > revision)
-            high = 1;
-        while (low < high)
-        {
-            int middle = (low + high) >>> 1;
-            if (this[middle].Revision <= revision)
-                low = middle + 1;
-            else
-                high = middle;
-        }
-        return low;
-    }
+    public int FirstAbove(long revision) => ~_items.AsSpan(_start, Count).BinarySearch((revision, long.MaxValue));
 
     private void MakeRoom()
     {
-        ConfigChange?[] roomy = _start > _items.Length / 2 ? _items : new ConfigChange?[Math.Max(1, _items.Length * 2)];
+        (long, long)[] roomy = _start > _items.Length / 2 ? _items : new (long, long)[Math.Max(1, _items.Length * 2)];
         Array.Copy(_items, _start, roomy, 0, Count);
-        Array.Clear(roomy, Count, roomy.Length - Count);
         _items = roomy;
         _start = 0;
     }

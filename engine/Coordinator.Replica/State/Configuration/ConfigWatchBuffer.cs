@@ -19,7 +19,10 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
     public const int DroppedPerEntry = 512;
 
     private readonly BlockSortedMap<string, ConfigChangeQueue, OrdinalKeyComparer> _byKey = new();
-    private readonly ConfigChangeQueue _changes = new();
+    private readonly BlockQueue<ConfigChange> _changes = [];
+
+    // A full buffer drops a key for each one that it adds. Reusing the queues keeps them from fragmenting the heap.
+    private readonly Stack<ConfigChangeQueue> _spareQueues = new();
 
     // The position of the first change that is not compacted. The next two fields hold the hash sum and the byte sum of
     // the compacted changes.
@@ -53,10 +56,10 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
     public int Backlog => _first;
 
     /// <summary>Returns a retained change. Negative indexes address the <see cref="Backlog"/>.</summary>
-    public ConfigChange this[int i] => _changes[_first + i];
+    public ref readonly ConfigChange this[int i] => ref _changes[_first + i];
 
     /// <summary>Returns a copy of the retained changes.</summary>
-    public ConfigChange[] Copy() => _changes.From(_first);
+    public IReadOnlyList<ConfigChange> Copy() => _changes.Copy(_first);
 
     /// <summary>The changes for each key. They can include compacted changes.</summary>
     public BlockSortedMap<string, ConfigChangeQueue, OrdinalKeyComparer> ByKey => _byKey;
@@ -67,25 +70,25 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
     /// </summary>
     public IEnumerable<ConfigChange> LastSince(long revision)
     {
-        for (int i = _changes.FirstAbove(revision); i < _changes.Count; i++)
+        for (int i = Search(revision); i < _changes.Count; i++)
             yield return _changes[i];
     }
 
-    public void Add(ConfigChange change)
+    public void Add(in ConfigChange change)
     {
-        change.HashThrough = _hashThrough += change.Hash();
-        change.BytesThrough = _bytesThrough += change.Bytes;
-        _changes.Add(change);
+        _hashThrough += change.Hash();
+        _bytesThrough += change.Bytes;
+        _changes.Add(change with { HashThrough = _hashThrough, BytesThrough = _bytesThrough });
         _added++;
         if (!_byKey.TryGet(change.Key, out ConfigChangeQueue? ofKey))
-            _byKey.Add(change.Key, ofKey = new ConfigChangeQueue());
-        ofKey.Add(change);
+            _byKey.Add(change.Key, ofKey = _spareQueues.TryPop(out ConfigChangeQueue? spare) ? spare : new ConfigChangeQueue(_changes));
+        ofKey.AddNewest();
     }
 
     /// <summary>
     /// Returns the index of the first retained change after a revision, or <see cref="Count"/> if there is none.
     /// </summary>
-    public int FirstAbove(long revision) => _changes.FirstAbove(Math.Max(revision, CompactedRevision)) - _first;
+    public int FirstAbove(long revision) => Search(Math.Max(revision, CompactedRevision)) - _first;
 
     /// <summary>Returns whether a key has changed since a revision, and if so, its record at that revision.</summary>
     public bool ChangedSince(string key, long revision, out ConfigRecord? then)
@@ -110,7 +113,7 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
         if (revision <= CompactedRevision)
             return;
         CompactedRevision = revision;
-        _first = _changes.FirstAbove(revision);
+        _first = Search(revision);
         if (_first == 0)
             return;
         ConfigChange last = _changes[_first - 1];
@@ -177,9 +180,33 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
             if (!_byKey.TryGet(key, out ConfigChangeQueue? ofKey))
                 throw new InvalidOperationException($"The history has no index entry for the key '{key}', whose change is being dropped.");
             ofKey.DropFirst();
-            if (ofKey.Count == 0)
-                _byKey.Remove(key);
+            if (ofKey.Count > 0)
+                continue;
+            _byKey.Remove(key);
+            if (_spareQueues.Count < DroppedPerEntry)
+                _spareQueues.Push(ofKey);
         }
+    }
+
+    // Returns the position of the first change after a revision, including the compacted changes.
+    private int Search(long revision)
+    {
+        int low = 0;
+        int high = _changes.Count;
+        // Each put searches for the newest change and for the oldest one.
+        if (high > 2 && _changes[high - 2].Revision <= revision)
+            low = high - 1;
+        else if (high > 2 && _changes[1].Revision > revision)
+            high = 1;
+        while (low < high)
+        {
+            int middle = (low + high) >>> 1;
+            if (_changes[middle].Revision <= revision)
+                low = middle + 1;
+            else
+                high = middle;
+        }
+        return low;
     }
 
     // Finds the newest change that must be dropped because it is too old or because the history is too large. Binary

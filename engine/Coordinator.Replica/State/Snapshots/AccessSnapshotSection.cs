@@ -219,7 +219,7 @@ internal static class AccessSnapshotSection
                     reader.Text("an audit record's name"),
                     reader.Int64("an audit record's old version", 0, long.MaxValue),
                     reader.Int64("an audit record's new version", 0, long.MaxValue)),
-                ReadHash(reader),
+                AuditHash.Of(ReadHash(reader).Span),
                 StateSnapshotSerializer.ReadTimeOfDay(state, reader, "an audit record's wall-clock time"),
                 state.FeatureLevel >= FeatureLevels.TimesOfDay ? StateSnapshotSerializer.ReadLabel(reader, "an audit record's session metadata") : ""));
         }

@@ -31,7 +31,7 @@ internal static class ConfigWatchBufferSnapshotSection
         // Maps each key to the record that the key had before the changes that have been read so far. The dictionary
         // is used only for lookups, so its order does not matter.
         var then = new Dictionary<string, ConfigRecord?>(StringComparer.Ordinal);
-        var changes = new List<ConfigChange>();
+        var changes = new BlockQueue<ConfigChange>();
         var newer = new ConfigChange("", store.Revision + 1, state.LogTimeUs, unixMs: 0, before: null, after: null, author: "");
         for (int i = 0; i < count; i++)
         {

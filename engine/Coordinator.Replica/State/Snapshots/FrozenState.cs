@@ -27,7 +27,7 @@ public sealed class FrozenState
     // after the request results.
     private readonly List<(int At, IReadOnlyList<Action<SnapshotWriter>> Pieces)> _lists = [];
     private readonly BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer> _records;
-    private readonly ConfigChange[] _changes;
+    private readonly IReadOnlyList<ConfigChange> _changes;
     private readonly ArchivedConfigVersion[] _archived;
     private readonly int _level;
     private readonly ulong? _sharedHash;
@@ -143,8 +143,8 @@ public sealed class FrozenState
         }
         // A reader can skip the keys if another replica has parsed them.
         writer.ForgetRepeatedTexts();
-        writer.Int32(_changes.Length);
-        for (int i = _changes.Length - 1; i >= 0; i--)
+        writer.Int32(_changes.Count);
+        for (int i = _changes.Count - 1; i >= 0; i--)
         {
             ConfigWatchBufferSnapshotSection.Write(_changes[i], _level, writer);
             yield return false;

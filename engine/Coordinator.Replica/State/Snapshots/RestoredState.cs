@@ -122,10 +122,8 @@ public static class RestoredState
     private static void ContinueHistory(CoordinationState saved, ConfigStore config)
     {
         config.History.Restore(saved.Config.History.Oldest);
-        // Create a new instance for each change. A change stores running totals of the history that contains it, so two
-        // histories cannot share an instance.
         foreach (ConfigChange change in saved.Config.History.Copy())
-            config.History.Add(change.Copy());
+            config.History.Add(change);
         foreach (Session session in saved.Sessions.ById.All())
         {
             PendingConfigRevision draft = new(config, saved.UnixMs);
