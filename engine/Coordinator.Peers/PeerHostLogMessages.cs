@@ -130,7 +130,7 @@ internal static partial class PeerHostLogMessages
     private static partial void FollowerHeardAgain(ILogger log, string peer, long follower);
 
     [LoggerMessage(3012, LogLevel.Warning,
-        "The primary instance (store {Peer}) was paused for {IntervalMs} ms because its machine or process stalled. "
+        "This process was paused for {IntervalMs} ms while it coordinated the cluster (store {Peer}). "
         + "To avoid failovers, keep pauses below {ElectionTimeoutMs} ms")]
     private static partial void HeartbeatLate(ILogger log, string peer, long intervalMs, long electionTimeoutMs);
 
@@ -139,8 +139,8 @@ internal static partial class PeerHostLogMessages
     private static partial void StorageStalled(ILogger log, string peer, string database, long stalledMs);
 
     [LoggerMessage(3016, LogLevel.Warning,
-        "The primary instance (store {Peer}) found job {Job} waiting for a time {AheadS} s ahead of its clock and ended the wait. "
-        + "The clock of this instance or of an earlier primary is wrong")]
+        "This process (store {Peer}) found job {Job} waiting for a time {AheadS} s ahead of its clock and ended the wait. "
+        + "The clock of this machine, or of a machine that coordinated the cluster earlier, is wrong")]
     private static partial void JobAhead(ILogger log, string peer, string job, long aheadS);
 
     [LoggerMessage(3030, LogLevel.Information, "This server joined cluster {Cluster} with {Peers} peers, one per group")]
