@@ -137,11 +137,14 @@ internal static class PeerEnvelopeReader
     private static EntrySlice ReadEntries(PeerMessage wire)
     {
         Entry[] entries = new Entry[wire.Entries.Count];
+        EntryDataPacker packer = new();
+        for (int i = 0; i < entries.Length; i++)
+            packer.Expect(wire.Entries[i].Data.Length);
         for (int i = 0; i < entries.Length; i++)
         {
             LogEntry entry = wire.Entries[i];
             entries[i] = new Entry(
-                new Term(entry.Term), entry.Index, (EntryType)entry.Type, entry.Data.Memory, entry.Stamp);
+                new Term(entry.Term), entry.Index, (EntryType)entry.Type, packer.Pack(entry.Data.Memory), entry.Stamp);
         }
         return new EntrySlice(entries, 0, entries.Length);
     }

@@ -235,8 +235,11 @@ internal sealed class CommandProposer(
         int count = _commands.Count;
         if (_proposals.Length < count)
             _proposals = new Proposal[Math.Max(count, _proposals.Length * 2)];
+        EntryDataPacker packer = new();
+        foreach (CommandTicket ticket in _commands)
+            packer.Expect(ticket.Payload.Length);
         for (int i = 0; i < count; i++)
-            _proposals[i] = new Proposal(_commands[i].Payload, time.StampUs);
+            _proposals[i] = new Proposal(packer.Pack(_commands[i].Payload), time.StampUs);
         ProposalResult result = replica.Raft.Propose(_proposals.AsSpan(0, count), reserve);
         Array.Clear(_proposals, 0, count);
         if (result != ProposalResult.Appended)
