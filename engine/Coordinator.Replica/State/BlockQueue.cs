@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Runtime.InteropServices;
 
 namespace Coordinator.Replica.State;
 
@@ -15,7 +16,7 @@ internal sealed class BlockQueue<T> : IReadOnlyList<T>
 
     private List<T[]> _blocks = [];
 
-    // The position of the first item, counted from the start of the first block. Dropped blocks are empty arrays.
+    // The offset of the first item from the start of the first block. Dropped blocks are empty arrays.
     private int _start;
 
     // The blocks in this range can be shared with a copy.
@@ -27,6 +28,7 @@ internal sealed class BlockQueue<T> : IReadOnlyList<T>
     /// <summary>The total number of dropped items. An item's index plus this number never changes.</summary>
     public long Dropped { get; private set; }
 
+    /// <summary>Returns a reference to an item, which is valid until the queue changes.</summary>
     public ref readonly T this[int index]
     {
         get
@@ -41,10 +43,14 @@ internal sealed class BlockQueue<T> : IReadOnlyList<T>
 
     public void Add(in T item)
     {
-        int position = _start + Count;
-        if (position % BlockSize == 0)
-            _blocks.Add(new T[BlockSize]);
-        _blocks[position / BlockSize][position % BlockSize] = item;
+        (int block, int slot) = Math.DivRem(_start + Count, BlockSize);
+        // The first block starts small, because many queues stay short.
+        if (slot == 0)
+            _blocks.Add(new T[block == 0 ? 1 : BlockSize]);
+        ref T[] items = ref CollectionsMarshal.AsSpan(_blocks)[block];
+        if (slot == items.Length)
+            Array.Resize(ref items, slot * 4);
+        items[slot] = item;
         Count++;
     }
 
@@ -68,7 +74,7 @@ internal sealed class BlockQueue<T> : IReadOnlyList<T>
         (_start, _sharedFrom, _sharedUntil) = (0, 0, Math.Max(0, _sharedUntil - block - 1));
     }
 
-    /// <summary>Returns the items from an index on, which another thread can read while this queue changes.</summary>
+    /// <summary>Returns a copy that starts at an index. Another thread can read it while this queue changes.</summary>
     public IReadOnlyList<T> Copy(int first = 0)
     {
         (_sharedFrom, _sharedUntil) = (0, _blocks.Count);

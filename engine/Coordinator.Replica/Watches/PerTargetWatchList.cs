@@ -16,5 +16,5 @@ internal sealed class PerTargetWatchList
     /// For a configuration watch, the changes since the watches were last served, oldest first, or
     /// <see langword="null"/> if there are none.
     /// </summary>
-    public List<ConfigChange>? Changes { get; set; }
+    public BlockQueue<ConfigChange>? Changes { get; set; }
 }

@@ -28,7 +28,7 @@ internal sealed class BlockSortedMap<TKey, TValue, TOrder>
     private object _owner = new();
 
     // Where the last search found its key. A command looks up the same key several times. The position is only a hint,
-    // which is verified before each use.
+    // which is verified before each use, so concurrent readers of a copy can overwrite it.
     private int _recentBlock;
     private int _recentSlot;
 

@@ -1,6 +1,6 @@
 namespace Coordinator.Replica.State;
 
-/// <summary>The changes of one key in revision order, stored as their positions among the changes of all keys.</summary>
+/// <summary>The changes of one key in revision order, stored as positions in the queue of all changes.</summary>
 internal sealed class ConfigChangeQueue(BlockQueue<ConfigChange> all)
 {
     private (long Revision, long Position)[] _items = [];

@@ -21,7 +21,7 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
     private readonly BlockSortedMap<string, ConfigChangeQueue, OrdinalKeyComparer> _byKey = new();
     private readonly BlockQueue<ConfigChange> _changes = [];
 
-    // A full buffer drops a key for each one that it adds. Reusing the queues keeps them from fragmenting the heap.
+    // The queues of dropped keys are reused for new keys, so that they do not fragment the heap.
     private readonly Stack<ConfigChangeQueue> _spareQueues = new();
 
     // The position of the first change that is not compacted. The next two fields hold the hash sum and the byte sum of
