@@ -130,8 +130,8 @@ internal static partial class PeerHostLogMessages
     private static partial void FollowerHeardAgain(ILogger log, string peer, long follower);
 
     [LoggerMessage(3012, LogLevel.Warning,
-        "This process was paused for {IntervalMs} ms while it coordinated the cluster (store {Peer}). "
-        + "To avoid failovers, keep pauses below {ElectionTimeoutMs} ms")]
+        "This process was paused for {IntervalMs} ms while it coordinated requests (store {Peer}). "
+        + "A pause of {ElectionTimeoutMs} ms can cause a failover")]
     private static partial void HeartbeatLate(ILogger log, string peer, long intervalMs, long electionTimeoutMs);
 
     [LoggerMessage(3013, LogLevel.Warning,
@@ -140,7 +140,7 @@ internal static partial class PeerHostLogMessages
 
     [LoggerMessage(3016, LogLevel.Warning,
         "This process (store {Peer}) found job {Job} waiting for a time {AheadS} s ahead of its clock and ended the wait. "
-        + "The clock of this machine, or of a machine that coordinated the cluster earlier, is wrong")]
+        + "The clock of this machine, or of a machine that scheduled the job earlier, is wrong")]
     private static partial void JobAhead(ILogger log, string peer, string job, long aheadS);
 
     [LoggerMessage(3030, LogLevel.Information, "This server joined cluster {Cluster} with {Peers} peers, one per group")]
