@@ -64,9 +64,7 @@ internal static class LargeStateBenchmark
                 clusters.Add(begin());
                 fills.Add($"{name,-8} {await MeasureFillAsync(clusters[^1], keys)}");
             }
-            List<Restart>[] figures = [.. builds.Select(_ => new List<Restart>())];
-            for (int turn = 0; turn < restarts * builds.Length; turn++)
-                figures[turn % builds.Length].Add(await MeasureRestartAsync(clusters[turn % builds.Length], keys));
+            List<Restart>[] figures = await AlternatingRounds.MeasureAsync(clusters, restarts, silos => MeasureRestartAsync(silos, keys));
             foreach ((string fill, List<Restart> rounds) in fills.Zip(figures))
             {
                 double Median(Func<Restart, double> figure) => BenchmarkTargetResult.Median(rounds.Select(figure));

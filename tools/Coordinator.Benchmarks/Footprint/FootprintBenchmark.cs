@@ -11,17 +11,20 @@ namespace Coordinator.Benchmarks.Footprint;
 /// </summary>
 internal static class FootprintBenchmark
 {
-    private const int LoadSeconds = 3;
+    // Single starts and handovers of one build differ by a factor of up to two.
+    private const int Rounds = 7;
     private const string SpinLimit = "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit";
 
     // The default covers one health check of each instance. A shorter period can miss its connection and statements.
     private static readonly NumberOption IdleSeconds = new("--seconds", Default: 60, Min: 1, Max: 600);
 
-    /// <summary>The time between startup and the measured idle period.</summary>
-    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(15);
+    /// <summary>
+    /// The time between startup and the measured idle period. It includes the first health check of the instance that
+    /// started last, which opens a connection and compiles code.
+    /// </summary>
+    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(65);
 
-    private static readonly string[] Kinds =
-        [FootprintBenchmarkApp.DistributedLock, nameof(InstanceConnections.Direct), nameof(InstanceConnections.ThroughDatabase)];
+    private static readonly string[] Modes = [nameof(InstanceConnections.Direct), nameof(InstanceConnections.ThroughDatabase)];
 
     public static async Task<int> RunAsync(string[] args)
     {
@@ -46,67 +49,69 @@ internal static class FootprintBenchmark
         Environment.SetEnvironmentVariable("DOTNET_TC_BackgroundWorkerTimeoutMs", "36EE80");
         await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
         await using PostgresActivityMonitor server = new(database);
+        // The builds of one kind are adjacent, so that they are measured at nearly the same time.
         FootprintDeployment[] deployments =
         [
-            .. Kinds.Select(kind => new FootprintDeployment(kind, program: null, database, server)),
-            .. Kinds.Skip(1).Where(_ => baseline is not null).Select(kind => new FootprintDeployment(kind, baseline, database, server)),
+            new(FootprintBenchmarkApp.DistributedLock, program: null, database, server),
+            .. Modes.SelectMany(mode => new[] { null, baseline }.Distinct().Select(program => new FootprintDeployment(mode, program, database, server))),
         ];
+        Console.WriteLine($"Two instances each. Idle: {seconds} s, each instance holds one lock.");
+        PrintRow("", deployments.Select(deployment => deployment.Name));
+        PrintRow("", deployments.Select(_ => "first / second"));
         try
         {
             foreach (FootprintDeployment deployment in deployments)
                 await deployment.StartAsync();
-            FootprintAppProcess[] instances = [.. deployments.SelectMany(deployment => deployment.Instances)];
-            Console.WriteLine($"Two instances each. Idle: {seconds} s, each instance holds one lock. Load: 50 workers in each instance.");
-            PrintRow("", deployments.Select(deployment => deployment.Name));
-            PrintRow("", deployments.Select(_ => "first / second"));
-
-            await server.LogStatementsAsync(true);
-            await Task.Delay(Settle, stopped);
-            ResourceUsage[] before = await Task.WhenAll(instances.Select(instance => instance.ReadUsageAsync(server)));
-            Dictionary<string, int> idle = await server.PeakConnectionsAsync(Task.Delay(TimeSpan.FromSeconds(seconds), stopped));
-            ResourceUsage[] after = await Task.WhenAll(instances.Select(instance => instance.ReadUsageAsync(server)));
-            await server.LogStatementsAsync(false);
-            IEnumerable<double> PerSecond(Func<ResourceUsage, double> counter) =>
-                before.Zip(after, (first, last) => (counter(last) - counter(first)) / (last.At - first.At).TotalSeconds);
-            PrintPairs("Connections, idle", "F0", instances.Select(instance => (double)idle.GetValueOrDefault(instance.Name)));
-            PrintPairs("Statements/s, idle", "F2", PerSecond(usage => usage.Statements));
-            PrintPairs("Npgsql spans/s, idle", "F2", PerSecond(usage => usage.Spans));
-            PrintPairs("% of a core, idle, without recompilation", "F2", PerSecond(usage => (usage.Cpu - usage.Recompiling).TotalSeconds * 100));
-            PrintPairs("% of a core for recompilation", "F2", PerSecond(usage => usage.Recompiling.TotalSeconds * 100));
-            PrintPairs("Resident MiB, idle", "F0", after.Select(usage => usage.ResidentBytes / (double)(1 << 20)));
-            PrintPairs("Private MiB, idle", "F0", after.Select(usage => usage.PrivateBytes / (double)(1 << 20)));
-
-            List<double> peaks = [], rates = [];
+            await MeasureIdleAsync([.. deployments.SelectMany(deployment => deployment.Instances)], server, seconds, stopped);
             foreach (FootprintDeployment deployment in deployments)
-            {
-                Task<string[]> load = Task.WhenAll(deployment.Instances.Select(instance => instance.Process.RequestAsync($"load {LoadSeconds}")));
-                Dictionary<string, int> peak = await server.PeakConnectionsAsync(load);
-                peaks.AddRange(deployment.Instances.Select(instance => (double)peak.GetValueOrDefault(instance.Name)));
-                rates.AddRange((await load).Select(count => double.Parse(count, CultureInfo.InvariantCulture) / LoadSeconds));
-            }
-            PrintPairs("Connections, peak under load", "F0", peaks);
-            PrintPairs("Locks/s under load, not warmed up", "F0", rates);
-
-            List<string> handovers = [];
-            foreach (FootprintDeployment deployment in deployments)
-                handovers.Add(await deployment.MeasureHandoverAsync());
-            PrintRow("Longest lock while the first stops, ms", handovers);
-
-            List<double> starts = [];
-            foreach (FootprintDeployment deployment in deployments)
-                starts.AddRange(await deployment.MeasureRestartsAsync(stopped));
-            PrintPairs("Seconds to first lock after stop / kill", "F1", starts);
-            PrintRow("CPU seconds to first lock after stop", deployments.Select(one => one.StartCpu.TotalSeconds.ToString("F1", CultureInfo.InvariantCulture)));
+                await deployment.StopAsync();
+            Console.WriteLine($"Medians of {Rounds} alternating rounds on new databases. Load: 50 workers in each instance.");
+            PrintRounds(await AlternatingRounds.MeasureAsync(deployments, Rounds, deployment => deployment.MeasureRoundAsync(stopped)));
         }
         finally
         {
             foreach (FootprintDeployment deployment in deployments)
-                await deployment.DisposeAsync();
+                await deployment.StopAsync();
         }
     }
 
+    private static async Task MeasureIdleAsync(FootprintAppProcess[] instances, PostgresActivityMonitor server, int seconds, CancellationToken stopped)
+    {
+        await server.LogStatementsAsync(true);
+        await Task.Delay(Settle, stopped);
+        ResourceUsage[] before = await Task.WhenAll(instances.Select(instance => instance.ReadUsageAsync(server)));
+        Dictionary<string, int> idle = await server.PeakConnectionsAsync(Task.Delay(TimeSpan.FromSeconds(seconds), stopped));
+        ResourceUsage[] after = await Task.WhenAll(instances.Select(instance => instance.ReadUsageAsync(server)));
+        await server.LogStatementsAsync(false);
+        IEnumerable<double> PerSecond(Func<ResourceUsage, double> counter) =>
+            before.Zip(after, (first, last) => (counter(last) - counter(first)) / (last.At - first.At).TotalSeconds);
+        PrintPairs("Connections, idle", "F0", instances.Select(instance => (double)idle.GetValueOrDefault(instance.Name)));
+        PrintPairs("Statements/s, idle", "F2", PerSecond(usage => usage.Statements));
+        PrintPairs("Npgsql spans/s, idle", "F2", PerSecond(usage => usage.Spans));
+        PrintPairs("% of a core, idle, without recompilation", "F2", PerSecond(usage => (usage.Cpu - usage.Recompiling).TotalSeconds * 100));
+        PrintPairs("% of a core for recompilation", "F2", PerSecond(usage => usage.Recompiling.TotalSeconds * 100));
+        PrintPairs("Resident MiB, idle", "F0", after.Select(usage => usage.ResidentBytes / (double)(1 << 20)));
+        PrintPairs("Private MiB, idle", "F0", after.Select(usage => usage.PrivateBytes / (double)(1 << 20)));
+    }
+
+    private static void PrintRounds(List<FootprintRound>[] deployments)
+    {
+        PrintPairs("Connections, peak of all rounds", "F0", deployments.SelectMany(
+            rounds => new double[] { rounds.Max(round => round.PeakConnections[0]), rounds.Max(round => round.PeakConnections[1]) }));
+        PrintMedians("Locks/s under load, not warmed up", "F0", round => round.LocksPerSecond[0], round => round.LocksPerSecond[1]);
+        PrintMedians("Longest lock while the first stops, ms", "F0", round => round.Handover.TotalMilliseconds);
+        PrintMedians("Seconds to first lock after stop / kill", "F1", round => round.AfterStop.TotalSeconds, round => round.AfterKill.TotalSeconds);
+        PrintMedians("CPU seconds to first lock after stop", "F1", round => round.StartCpu.TotalSeconds);
+
+        void PrintMedians(string title, string format, params Func<FootprintRound, double>[] figures) =>
+            PrintRow(title, deployments.Select(rounds => FormatCell(format, figures.Select(figure => BenchmarkTargetResult.Median(rounds.Select(figure))))));
+    }
+
     private static void PrintPairs(string title, string format, IEnumerable<double> values) =>
-        PrintRow(title, values.Select(value => value.ToString(format, CultureInfo.InvariantCulture)).Chunk(2).Select(pair => string.Join(" / ", pair)));
+        PrintRow(title, values.Chunk(2).Select(pair => FormatCell(format, pair)));
+
+    private static string FormatCell(string format, IEnumerable<double> values) =>
+        string.Join(" / ", values.Select(value => value.ToString(format, CultureInfo.InvariantCulture)));
 
     private static void PrintRow(string title, IEnumerable<string> cells) =>
         Console.WriteLine($"{title,-40}{string.Concat(cells.Select(cell => $"{cell,25}"))}");

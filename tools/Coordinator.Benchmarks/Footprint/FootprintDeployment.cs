@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Coordinator.Benchmarks.Locks;
@@ -9,8 +10,13 @@ namespace Coordinator.Benchmarks.Footprint;
 
 /// <summary>The instances of one application, which has its own database on the shared PostgreSQL server.</summary>
 /// <param name="program">Another build of this program, or <see langword="null"/> for this build.</param>
-internal sealed class FootprintDeployment(string kind, string? program, PostgresPrimaryStandbyPair database, PostgresActivityMonitor server) : IAsyncDisposable
+internal sealed class FootprintDeployment(string kind, string? program, PostgresPrimaryStandbyPair database, PostgresActivityMonitor server)
 {
+    private const int LoadSeconds = 3;
+
+    /// <summary>The time that the JIT compiler gets to finish after a start and after the load.</summary>
+    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(4);
+
     private readonly List<FootprintAppProcess> _instances = [];
     private int _started;
 
@@ -19,52 +25,59 @@ internal sealed class FootprintDeployment(string kind, string? program, Postgres
     /// <summary>The running instances. With Coordinator, the first one is the primary instance.</summary>
     public IReadOnlyList<FootprintAppProcess> Instances => _instances;
 
-    /// <summary>The CPU time from process start to the first lock, in the start that followed a stop.</summary>
-    public TimeSpan StartCpu { get; private set; }
-
     private string ConnectionString => new NpgsqlConnectionStringBuilder(database.ConnectionString) { Database = Name }.ConnectionString;
 
+    /// <summary>Starts two instances on a new database.</summary>
     public async Task StartAsync()
     {
+        await server.ExecuteAsync($"DROP DATABASE IF EXISTS \"{Name}\" WITH (FORCE)");
         await server.ExecuteAsync($"CREATE DATABASE \"{Name}\"");
         await AddInstanceAsync();
         await AddInstanceAsync();
     }
 
-    /// <summary>Stops the first instance, and returns the longest lock of the second in milliseconds.</summary>
-    public async Task<string> MeasureHandoverAsync()
+    /// <summary>Starts the application, measures load, a handover and two restarts, and stops it again.</summary>
+    public async Task<FootprintRound> MeasureRoundAsync(CancellationToken stopped)
+    {
+        await StartAsync();
+        await Task.Delay(Settle, stopped);
+        Task<string[]> load = Task.WhenAll(_instances.Select(instance => instance.Process.RequestAsync($"load {LoadSeconds}")));
+        Dictionary<string, int> peaks = await server.PeakConnectionsAsync(load);
+        int[] connections = [.. _instances.Select(instance => peaks.GetValueOrDefault(instance.Name))];
+        double[] rates = [.. (await load).Select(count => double.Parse(count, CultureInfo.InvariantCulture) / LoadSeconds)];
+
+        await Task.Delay(Settle, stopped);
+        TimeSpan handover = await MeasureHandoverAsync();
+        await StopAsync();
+        TimeSpan afterStop = await AddInstanceAsync();
+        TimeSpan startCpu = ProcessUsageReader.Of([_instances[0].Process.Pid]);
+        return new FootprintRound(connections, rates, handover, afterStop, startCpu, await MeasureStartAfterKillAsync(stopped));
+    }
+
+    public async Task StopAsync()
+    {
+        foreach (FootprintAppProcess instance in Enumerable.Reverse(_instances))
+            await instance.Process.DisposeAsync();
+        _instances.Clear();
+    }
+
+    private async Task<TimeSpan> MeasureHandoverAsync()
     {
         FootprintAppProcess first = _instances[0];
         _instances.Remove(first);
         Task<string> longest = _instances[0].Process.RequestAsync("longest 2");
         await first.Process.DisposeAsync();
-        return await longest;
+        return TimeSpan.FromMilliseconds(long.Parse(await longest, CultureInfo.InvariantCulture));
     }
 
-    /// <summary>
-    /// Measures the seconds from the start of a process to its first lock, first after all instances have stopped and
-    /// then after the only instance was killed.
-    /// </summary>
-    public async Task<double[]> MeasureRestartsAsync(CancellationToken stopped)
+    private async Task<TimeSpan> MeasureStartAfterKillAsync(CancellationToken stopped)
     {
-        await StopAsync();
-        TimeSpan afterStop = await AddInstanceAsync();
-        StartCpu = ProcessUsageReader.Of([_instances[0].Process.Pid]);
         await _instances[0].Process.SignalAsync("KILL");
         await StopAsync();
         using TcpListener? oldAddress = kind == nameof(InstanceConnections.Direct) ? await HideKilledInstanceAsync(stopped) : null;
         TimeSpan afterKill = await AddInstanceAsync();
         await StopAsync();
-        return [afterStop.TotalSeconds, afterKill.TotalSeconds];
-    }
-
-    public ValueTask DisposeAsync() => new(StopAsync());
-
-    private async Task StopAsync()
-    {
-        foreach (FootprintAppProcess instance in Enumerable.Reverse(_instances))
-            await instance.Process.DisposeAsync();
-        _instances.Clear();
+        return afterKill;
     }
 
     private async Task<TimeSpan> AddInstanceAsync()

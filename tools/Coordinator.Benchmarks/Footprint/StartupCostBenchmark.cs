@@ -37,17 +37,9 @@ internal static class StartupCostBenchmark
         Console.WriteLine($"CPU seconds from the start of the only instance to its first lock: the median of {rounds} rounds, and its ratio to the first row.");
         FootprintBenchmark.UseDefaultSpinLimit();
         await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
-        List<double>[] seconds = [.. programs.Select(_ => new List<double>())];
         // The first start creates the cluster, and is not counted.
-        await MeasureAsync(programs[0], database);
-        for (int round = 0; round < rounds; round++)
-        {
-            for (int build = 0; build < programs.Count; build++)
-            {
-                stopped.ThrowIfCancellationRequested();
-                seconds[build].Add(await MeasureAsync(programs[build], database));
-            }
-        }
+        await MeasureAsync(programs[0], database, stopped);
+        List<double>[] seconds = await AlternatingRounds.MeasureAsync(programs, rounds, program => MeasureAsync(program, database, stopped));
         double first = BenchmarkTargetResult.Median([.. seconds[0]]);
         foreach ((string? program, List<double> samples) in programs.Zip(seconds))
         {
@@ -56,8 +48,9 @@ internal static class StartupCostBenchmark
         }
     }
 
-    private static async Task<double> MeasureAsync(string? program, PostgresPrimaryStandbyPair database)
+    private static async Task<double> MeasureAsync(string? program, PostgresPrimaryStandbyPair database, CancellationToken stopped)
     {
+        stopped.ThrowIfCancellationRequested();
         await using ApplicationProcess instance = await ApplicationProcess.StartBuildAsync(
             program, [FootprintBenchmarkApp.Command, nameof(InstanceConnections.Direct), database.ConnectionString], database);
         return ProcessUsageReader.Of([instance.Pid]).TotalSeconds;

@@ -40,7 +40,7 @@ internal static class LockThroughputBenchmark
     {
         try
         {
-            List<Result>[] cold = await MeasureRoundsAsync(subjects, rounds, MeasureColdAsync);
+            List<Result>[] cold = await AlternatingRounds.MeasureAsync(subjects, rounds, MeasureColdAsync);
             foreach (Subject subject in Enumerable.Reverse(subjects))
             {
                 int connectionsBefore = await database.CountConnectionsAsync();
@@ -52,7 +52,7 @@ internal static class LockThroughputBenchmark
             Console.WriteLine($"Medians of {rounds} alternating rounds of {Seconds} s; times: throughput relative to DistributedLock in the same round");
             Console.WriteLine($"{"",-26}{"workers",8}{"ops/s",9}{"p50 ms",9}{"times",8}");
             foreach (int workers in Workers)
-                Print(subjects, workers, await MeasureRoundsAsync(subjects, rounds, subject => subject.MeasureAsync(workers, Seconds, stopped)));
+                Print(subjects, workers, await AlternatingRounds.MeasureAsync(subjects, rounds, subject => subject.MeasureAsync(workers, Seconds, stopped)));
             Console.WriteLine($"The first {ColdSeconds} s of load on new application processes:");
             Print(subjects, ManyWorkers, cold);
             PrintCosts(subjects);
@@ -86,20 +86,6 @@ internal static class LockThroughputBenchmark
         };
         await subject.MeasureAsync(ManyWorkers, ColdSeconds + seconds, stopped);
         await subject.MeasureAsync(1, seconds, stopped);
-    }
-
-    private static async Task<List<Result>[]> MeasureRoundsAsync(List<Subject> subjects, int rounds, Func<Subject, Task<Result>> measure)
-    {
-        List<Result>[] results = [.. subjects.Select(_ => new List<Result>())];
-        for (int round = 0; round < rounds; round++)
-        {
-            for (int turn = 0; turn < subjects.Count; turn++)
-            {
-                int i = (round + turn) % subjects.Count;
-                results[i].Add(await measure(subjects[i]));
-            }
-        }
-        return results;
     }
 
     /// <summary>Prints one line for each subject. The first subject is the baseline.</summary>

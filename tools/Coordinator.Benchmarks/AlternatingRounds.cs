@@ -1,0 +1,22 @@
+namespace Coordinator.Benchmarks;
+
+/// <summary>Measures several subjects in turn, so that a change in the machine's speed affects all of them.</summary>
+internal static class AlternatingRounds
+{
+    /// <summary>Measures each subject once in each round. Each round starts with the next subject.</summary>
+    /// <returns>The results of each subject, in the order of the rounds.</returns>
+    public static async Task<List<TResult>[]> MeasureAsync<TSubject, TResult>(
+        IReadOnlyList<TSubject> subjects, int rounds, Func<TSubject, Task<TResult>> measure)
+    {
+        List<TResult>[] results = [.. subjects.Select(_ => new List<TResult>())];
+        for (int round = 0; round < rounds; round++)
+        {
+            for (int turn = 0; turn < subjects.Count; turn++)
+            {
+                int i = (round + turn) % subjects.Count;
+                results[i].Add(await measure(subjects[i]));
+            }
+        }
+        return results;
+    }
+}
