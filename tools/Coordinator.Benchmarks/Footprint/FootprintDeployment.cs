@@ -14,7 +14,7 @@ internal sealed class FootprintDeployment(string kind, string? program, Postgres
 {
     private const int LoadSeconds = 3;
 
-    /// <summary>The time that the JIT compiler gets to finish after a start and after the load.</summary>
+    /// <summary>The pause before and after the load. The JIT compiler can still be busy afterward.</summary>
     private static readonly TimeSpan Settle = TimeSpan.FromSeconds(4);
 
     private readonly List<FootprintAppProcess> _instances = [];

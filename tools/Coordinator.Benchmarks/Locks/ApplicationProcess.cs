@@ -6,6 +6,9 @@ namespace Coordinator.Benchmarks.Locks;
 /// <summary>A child process that runs a sample application, such as <see cref="LockBenchmarkApp"/>.</summary>
 internal sealed class ApplicationProcess : IAsyncDisposable
 {
+    private const string ExitMessage =
+        "The application exited without responding. If it is an older baseline, it might lack this benchmark. See docs/reference/performance.md.";
+
     private static readonly TimeSpan MaxStart = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan MaxStop = TimeSpan.FromSeconds(10);
 
@@ -111,6 +114,6 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         else if (line is not null)
             _said.Writer.TryWrite(line);
         else
-            _said.Writer.TryComplete();
+            _said.Writer.TryComplete(new IOException(ExitMessage));
     }
 }
