@@ -5,8 +5,12 @@ internal static class AlternatingRounds
 {
     /// <summary>Measures each subject once in each round. Each round starts with the next subject.</summary>
     /// <returns>The results of each subject, in the order of the rounds.</returns>
+    public static Task<List<TResult>[]> MeasureAsync<TSubject, TResult>(IReadOnlyList<TSubject> subjects, int rounds, Func<TSubject, Task<TResult>> measure) =>
+        MeasureAsync(subjects, rounds, (subject, _) => measure(subject));
+
+    /// <summary>Measures the subjects in the same order, and also passes the zero-based round.</summary>
     public static async Task<List<TResult>[]> MeasureAsync<TSubject, TResult>(
-        IReadOnlyList<TSubject> subjects, int rounds, Func<TSubject, Task<TResult>> measure)
+        IReadOnlyList<TSubject> subjects, int rounds, Func<TSubject, int, Task<TResult>> measure)
     {
         List<TResult>[] results = [.. subjects.Select(_ => new List<TResult>())];
         for (int round = 0; round < rounds; round++)
@@ -14,7 +18,7 @@ internal static class AlternatingRounds
             for (int turn = 0; turn < subjects.Count; turn++)
             {
                 int i = (round + turn) % subjects.Count;
-                results[i].Add(await measure(subjects[i]));
+                results[i].Add(await measure(subjects[i], round));
             }
         }
         return results;

@@ -117,18 +117,15 @@ internal sealed class ComparedSystems : IAsyncDisposable
                 build => (build.Name, (Func<Task<BenchmarkTargetResult>>)(() => WorkloadRunner.RunAsync(build, row, warmUp, duration, _stopped)))),
             .. _rivals.Where(rival => rival.Supports(row)).Select(rival => (rival.Name, (Func<Task<BenchmarkTargetResult>>)(() => MeasureRivalAsync(rival)))),
         ];
-        List<BenchmarkTargetResult>[] figures = [.. systems.Select(_ => new List<BenchmarkTargetResult>())];
-        for (int round = 0; round < rounds; round++)
+        int measured = 0;
+        List<BenchmarkTargetResult>[] figures = await AlternatingRounds.MeasureAsync(systems, rounds, async (system, round) =>
         {
             _progress.Begin($"{row.Name}, {row.Workers} workers, round {round + 1} of {rounds}");
-            // Rotate the order, because the disk activity of one measurement affects the next.
-            for (int turn = 0; turn < systems.Length; turn++)
-            {
-                int i = (round + turn) % systems.Length;
-                figures[i].Add(await systems[i].MeasureAsync());
-            }
-            _progress.End();
-        }
+            BenchmarkTargetResult result = await system.MeasureAsync();
+            if (++measured % systems.Length == 0)
+                _progress.End();
+            return result;
+        });
         return BenchmarkCaseResult.OfContenders(row, _coordinator.Name, [.. figures[0].Zip(figures[1])]) with
         {
             Rivals = systems.Length == 2 ? null

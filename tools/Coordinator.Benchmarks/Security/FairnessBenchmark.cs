@@ -45,19 +45,14 @@ internal static class FairnessBenchmark
                 await WorkloadRunner.WarmUpAsync(new CoordinatorBenchmarkTarget(side.Cluster, side.Name), new BenchmarkCase("put-100", 10), WarmUp, stopped);
                 await side.MeasureAsync(isGreedy: true, stopped);
             }
-            List<(Slices Calm, Slices Greedy)>[] rounds = [[], []];
-            for (int round = 0; round < Rounds; round++)
+            List<(Slices Calm, Slices Greedy)>[] rounds = await AlternatingRounds.MeasureAsync(sides, Rounds, async (side, round) =>
             {
-                for (int turn = 0; turn < sides.Length; turn++)
-                {
-                    int i = (round + turn) % sides.Length;
-                    // Alternate whether the normal or the overloaded period runs first, because the second period is
-                    // affected by the database activity of the first.
-                    bool isCalmFirst = round / sides.Length % 2 == 0;
-                    Slices first = await sides[i].MeasureAsync(!isCalmFirst, stopped), second = await sides[i].MeasureAsync(isCalmFirst, stopped);
-                    rounds[i].Add(isCalmFirst ? (first, second) : (second, first));
-                }
-            }
+                // Alternate whether the normal or the overloaded period runs first, because the second period is
+                // affected by the database activity of the first.
+                bool isCalmFirst = round / sides.Length % 2 == 0;
+                Slices first = await side.MeasureAsync(!isCalmFirst, stopped), second = await side.MeasureAsync(isCalmFirst, stopped);
+                return isCalmFirst ? (first, second) : (second, first);
+            });
             Console.WriteLine(
                 $"{(isOrleans ? "Orleans" : "cluster")} host, {Tenants - 1} tenants with {SharePerSecond} puts per second each, "
                 + $"and one tenant with the same rate or {GreedyTimes} times that rate; medians of {Rounds} rounds");

@@ -61,21 +61,12 @@ internal static class SecurityBenchmark
     {
         await using Workload open = await contenders[0].PrepareAsync(row, stopped);
         await using Workload closed = await contenders[1].PrepareAsync(row, stopped);
-        Workload[] workloads = [open, closed];
-        for (int i = 0; i < workloads.Length; i++)
-            await WorkloadRunner.RunAsync(contenders[i], workloads[i], row, RowWarmUp, stopped);
-        List<(BenchmarkTargetResult, BenchmarkTargetResult)> rounds = [];
-        for (int round = 0; round < RoundsOfRow; round++)
-        {
-            BenchmarkTargetResult[] figures = new BenchmarkTargetResult[workloads.Length];
-            for (int turn = 0; turn < workloads.Length; turn++)
-            {
-                int i = (round + turn) % workloads.Length;
-                figures[i] = await WorkloadRunner.RunAsync(contenders[i], workloads[i], row, Slice, stopped);
-            }
-            rounds.Add((figures[0], figures[1]));
-        }
-        return rounds;
+        (CoordinatorBenchmarkTarget Target, Workload Workload)[] sides = [(contenders[0], open), (contenders[1], closed)];
+        foreach ((CoordinatorBenchmarkTarget target, Workload workload) in sides)
+            await WorkloadRunner.RunAsync(target, workload, row, RowWarmUp, stopped);
+        List<BenchmarkTargetResult>[] figures =
+            await AlternatingRounds.MeasureAsync(sides, RoundsOfRow, side => WorkloadRunner.RunAsync(side.Target, side.Workload, row, Slice, stopped));
+        return [.. figures[0].Zip(figures[1])];
     }
 
     private static string Line(BenchmarkCase row, List<(BenchmarkTargetResult Open, BenchmarkTargetResult Closed)> rounds)

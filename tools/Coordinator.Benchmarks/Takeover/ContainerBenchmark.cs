@@ -44,31 +44,24 @@ internal static class ContainerBenchmark
                 Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{row.Name}: {row.Scenario.Description}; {row.Scenario.Cores} cores"));
                 await using ContainerCluster own = new(row.Scenario, row.Mode, database, program: null);
                 await using ContainerCluster? other = baseline is null ? null : new(row.Scenario, row.Mode, database, baseline);
-                await MeasureAsync(own, other, rounds, stopped);
+                await MeasureAsync(other is null ? [own] : [own, other], rounds, stopped);
             }
         });
     }
 
-    private static async Task MeasureAsync(ContainerCluster cluster, ContainerCluster? baseline, int rounds, CancellationToken stopped)
+    private static async Task MeasureAsync(ContainerCluster[] builds, int rounds, CancellationToken stopped)
     {
-        List<ContainerResult> own = [], other = [];
         try
         {
-            for (int round = 0; round < rounds; round++)
-            {
-                own.Add(await cluster.RunRoundAsync(stopped));
-                if (baseline is not null)
-                    other.Add(await baseline.RunRoundAsync(stopped));
-            }
+            List<ContainerResult>[] results = await AlternatingRounds.MeasureAsync(builds, rounds, cluster => cluster.RunRoundAsync(stopped));
+            Print("This build", results[0]);
+            if (results is [_, var baseline])
+                Print("Baseline", baseline);
         }
         catch (NotSupportedException e)
         {
             Console.WriteLine($"  not measured: {e.Message}");
-            return;
         }
-        Print("This build", own);
-        if (baseline is not null)
-            Print("Baseline", other);
     }
 
     private static void Print(string build, List<ContainerResult> results)

@@ -28,22 +28,43 @@ internal static class SnapshotCostBenchmark
         {
             Console.WriteLine(MachineDescription.Description);
             Console.WriteLine($"Two instances, {Locks:N0} locks, 100 at a time. The stall is the median of {rounds} takeovers, followed by each takeover.");
-            await MeasureAsync(program: null, Empty, rounds: 0, stopped);
+            await MeasureAsync([null], Empty, rounds: 0, stopped);
             foreach (State state in (State[])[new("a full history", "history"), new("20 MB of random text", "fill 20")])
-            {
-                await MeasureAsync(program: null, state, rounds, stopped);
-                if (baseline is not null)
-                    await MeasureAsync(baseline, state, rounds, stopped);
-            }
+                await MeasureAsync(baseline is null ? [null] : [null, baseline], state, rounds, stopped);
         });
     }
 
-    private static async Task MeasureAsync(string? program, State state, int rounds, CancellationToken stopped)
+    /// <summary>Measures the WAL of each build, and then their takeovers in alternating order.</summary>
+    /// <param name="programs">The builds of this program, where <see langword="null"/> is this build.</param>
+    private static async Task MeasureAsync(string?[] programs, State state, int rounds, CancellationToken stopped)
     {
-        // A new server has no checkpoint during the measurement. After a checkpoint, the first change of each page
-        // writes the whole page to the WAL, which would burden only the build that happens to run then.
-        await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
-        await using TakeoverAppProcessPair pair = await TakeoverAppProcessPair.StartAsync(database, ttl: null, isIsolated: false, program, stopped);
+        Stack<IAsyncDisposable> started = [];
+        try
+        {
+            List<Build> builds = [];
+            foreach (string? program in programs)
+            {
+                // A new server has no checkpoint while its WAL is measured. After a checkpoint, the first change of
+                // each page writes the whole page to the WAL, which would burden only the build that runs then.
+                PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
+                started.Push(database);
+                TakeoverAppProcessPair pair = await TakeoverAppProcessPair.StartAsync(database, ttl: null, isIsolated: false, program, stopped);
+                started.Push(pair);
+                builds.Add(await MeasureWalAsync(program is null ? "This build" : "Baseline", pair, state, stopped));
+            }
+            List<double>[] stalls = await AlternatingRounds.MeasureAsync(builds, rounds, build => TakeOverAsync(build.Pair, build.Interval, stopped));
+            foreach ((Build build, List<double> seconds) in builds.Zip(stalls))
+                Print(build, state, seconds);
+        }
+        finally
+        {
+            while (started.TryPop(out IAsyncDisposable? part))
+                await part.DisposeAsync();
+        }
+    }
+
+    private static async Task<Build> MeasureWalAsync(string name, TakeoverAppProcessPair pair, State state, CancellationToken stopped)
+    {
         await pair.FindPrimaryAsync(stopped);
         await pair.Primary.RequestAsync(state.Command);
         // The settings reach the snapshot only when the first snapshot is due.
@@ -59,15 +80,15 @@ internal static class SnapshotCostBenchmark
             snapshots.Add(await ReadSnapshotIndexAsync(pair, stopped));
         }
         DatabaseUsage after = await DatabaseUsage.ReadAsync([pair.ConnectionString], stopped);
-        Console.Write($"{(program is null ? "This build" : "Baseline"),-12}{state.Name,20}: "
-            + $"{(after.WalBytes - before.WalBytes) / Locks,5:N0} bytes of WAL a lock, {snapshots.Count - 1,2} snapshots");
-        if (rounds > 0)
+        return new Build(name, pair, (after.WalBytes - before.WalBytes) / Locks, [.. snapshots.Order()]);
+    }
+
+    private static void Print(Build build, State state, List<double> stalls)
+    {
+        Console.Write($"{build.Name,-12}{state.Name,20}: {build.WalBytesPerLock,5:N0} bytes of WAL a lock, {build.Snapshots.Length - 1,2} snapshots");
+        if (stalls.Count > 0)
         {
-            long interval = snapshots.Order().Zip(snapshots.Order().Skip(1), (earlier, later) => later - earlier).Min();
-            double[] stalls = new double[rounds];
-            for (int round = 0; round < rounds; round++)
-                stalls[round] = await TakeOverAsync(pair, interval, stopped);
-            Console.Write($" at least {interval:N0} entries apart, longest stall {BenchmarkTargetResult.Median(stalls):F2} s "
+            Console.Write($" at least {build.Interval:N0} entries apart, longest stall {BenchmarkTargetResult.Median(stalls):F2} s "
                 + $"({string.Join(' ', stalls.Select(stall => stall.ToString("F2", CultureInfo.InvariantCulture)))})");
         }
         Console.WriteLine();
@@ -106,4 +127,10 @@ internal static class SnapshotCostBenchmark
 
     /// <param name="Command">The command of the <see cref="TakeoverBenchmarkApp"/> that writes the settings.</param>
     private sealed record State(string Name, string Command);
+
+    /// <param name="Snapshots">The log indexes of the snapshots, starting with the last one before the locks.</param>
+    private sealed record Build(string Name, TakeoverAppProcessPair Pair, double WalBytesPerLock, long[] Snapshots)
+    {
+        public long Interval => Snapshots.Zip(Snapshots.Skip(1), (earlier, later) => later - earlier).Min();
+    }
 }
