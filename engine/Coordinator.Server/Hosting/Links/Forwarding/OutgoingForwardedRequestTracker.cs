@@ -65,14 +65,15 @@ internal sealed class OutgoingForwardedRequestTracker(LinkOutbox outbox, LinkOpt
                 return;
         }
         bool overflows = responses.Reader.Count >= options.UnreadAnswersMax;
+        bool isLast = overflows || response.Last;
+        // Close first. Otherwise, a caller that stops reading after this response would abandon a completed request.
+        if (isLast && Close(id) && overflows)
+            outbox.Send(new LinkFrame { CorrelationId = id, Abandon = new Abandon() });
         responses.Writer.TryWrite(overflows
             ? ForwardedAnswers.Failed(ErrorCode.Overloaded, "The caller is not reading the responses fast enough.")
             : response);
-        if (!overflows && !response.Last)
-            return;
-        if (Close(id) && overflows)
-            outbox.Send(new LinkFrame { CorrelationId = id, Abandon = new Abandon() });
-        responses.Writer.TryComplete();
+        if (isLast)
+            responses.Writer.TryComplete();
     }
 
     public void FailAll()
