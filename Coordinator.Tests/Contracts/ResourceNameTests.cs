@@ -28,6 +28,11 @@ public sealed class ResourceNameTests
         Assert.NotNull(ResourceName.Problem(name));
 
     [Fact]
+    public void A_Latin_1_character_is_rejected_only_if_it_is_a_control_character() => Assert.All(
+        Enumerable.Range(0, 256).Select(code => (char)code),
+        character => Assert.Equal(char.IsControl(character), ResourceName.Problem($"orders/a{character}b/of-a-customer") is not null));
+
+    [Fact]
     public void An_unpaired_surrogate_is_rejected() => Assert.NotNull(ResourceName.Problem("a" + '\ud800'));
 
     [Fact]

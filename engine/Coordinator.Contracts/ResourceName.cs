@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 
 namespace Coordinator.Contracts;
@@ -10,6 +11,9 @@ namespace Coordinator.Contracts;
 /// </remarks>
 public static class ResourceName
 {
+    private static readonly SearchValues<char> PrintableAscii =
+        SearchValues.Create(" !\"#$%&'()*+,-./0123456789:;<=>?@ABCDEFGHIJKLMNOPQRSTUVWXYZ[\\]^_`abcdefghijklmnopqrstuvwxyz{|}~");
+
     /// <summary>Validates a name.</summary>
     /// <returns>
     /// A message that describes the problem, or <see langword="null"/> if <paramref name="name"/> is valid.
@@ -54,8 +58,8 @@ public static class ResourceName
     internal static string? CharacterProblem(string text)
     {
         // A takeover checks tens of thousands of names before the runtime has optimized this code. The framework's
-        // searches are precompiled.
-        if (!text.AsSpan().ContainsAnyExceptInRange(' ', '~'))
+        // searches are precompiled, but ContainsAnyExceptInRange boxes its arguments until it is optimized.
+        if (!text.AsSpan().ContainsAnyExcept(PrintableAscii))
             return null;
         for (int i = 0; i < text.Length; i++)
         {

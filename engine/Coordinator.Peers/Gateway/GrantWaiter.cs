@@ -31,13 +31,18 @@ internal sealed class GrantWaiter(
     /// The peer to notify when the caller stops waiting, or <see langword="null"/> if no peer needs to be notified.
     /// </param>
     /// <param name="startedAt">The timestamp at which the request arrived. The wait time is measured from it.</param>
-    public async Task<CommandAnswer> WaitAsync(
+    public Task<CommandAnswer> WaitAsync(Command acquire, AwaitableCommand future, PeerLoop? leader, long startedAt, CancellationToken abandoned) =>
+        acquire.RequestId == 0
+            ? WaitWithoutRequestIdAsync(acquire, future, leader, startedAt, abandoned)
+            : AwaitGrantAsync(acquire, future, leader, startedAt, abandoned);
+
+    private async Task<CommandAnswer> WaitWithoutRequestIdAsync(
         Command acquire, AwaitableCommand future, PeerLoop? leader, long startedAt, CancellationToken abandoned)
     {
         CommandAnswer response = await AwaitGrantAsync(acquire, future, leader, startedAt, abandoned);
         // The replica stopped or installed a snapshot while the request was queued for the lock. Without a request ID,
         // the caller cannot resume waiting, so cancel the queued request.
-        if (acquire.RequestId == 0 && IsLostWait(response, future))
+        if (IsLostWait(response, future))
             runInBackground(AbandonAsync(acquire, future));
         return response;
     }

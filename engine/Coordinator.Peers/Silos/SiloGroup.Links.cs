@@ -93,10 +93,11 @@ public sealed partial class SiloGroup
         Find(envelope.From)?.Post(replica => replica.ReportSnapshot(envelope.To, SnapshotStatus.Failed));
 
     /// <summary>Handles a request that another silo sent for this group.</summary>
-    internal async Task<ForwardedAnswer> RespondAsync(ForwardedRequest request, CancellationToken abandoned) =>
-        request.RequestCase == ForwardedRequest.RequestOneofCase.MakePeer
-            ? new ForwardedAnswer { PeerMade = await CreateForRemoteSiloAsync(request.MakePeer, _stopping.Token), Last = true }
-            : await Gateway.RespondToForwardedAsync(request, abandoned);
+    internal Task<ForwardedAnswer> RespondAsync(ForwardedRequest request, CancellationToken abandoned) =>
+        request.MakePeer is { } peer ? RespondAsync(peer) : Gateway.RespondToForwardedAsync(request, abandoned);
+
+    private async Task<ForwardedAnswer> RespondAsync(MakePeer request) =>
+        new() { PeerMade = await CreateForRemoteSiloAsync(request, _stopping.Token), Last = true };
 
     /// <summary>
     /// Starts a new group's first election. The first peer in the <see cref="LeaderElectionOrder"/> becomes a candidate

@@ -123,7 +123,7 @@ internal sealed class ValidatingGateway(
     /// <summary>Runs the steps of a valid command. A step that does not apply to a lock allocates nothing.</summary>
     private async Task<CommandAnswer> ExecuteInGroupAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned)
     {
-        Command corrected = await CorrectRolloutRecordsAsync(group, command, caller, abandoned);
+        Command corrected = RolloutRecordSanitizer.AreIn(command) ? await CorrectRolloutRecordsAsync(group, command, caller, abandoned) : command;
         await EraseFromRolloutRecordsAsync(group, command, caller, abandoned);
         Command encrypted = _secrets.Protect(corrected);
         CommandAnswer response = await CompareAndProposeAsync(group, command, encrypted, caller, abandoned);
@@ -133,10 +133,8 @@ internal sealed class ValidatingGateway(
         return await DescribeResultAsync(group, command, encrypted, caller, response, abandoned);
     }
 
-    private async ValueTask<Command> CorrectRolloutRecordsAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned)
+    private async Task<Command> CorrectRolloutRecordsAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned)
     {
-        if (!RolloutRecordSanitizer.AreIn(command))
-            return command;
         Command corrected = await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group);
         // A corrected drop can restore secrets that the client's command did not contain.
         return command.AuditAction == AuditAction.DropRollout && _secrets.Check(corrected) is { } problem

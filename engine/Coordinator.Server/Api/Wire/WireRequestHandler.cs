@@ -175,8 +175,10 @@ internal sealed class WireRequestHandler(
     private async Task<ServerFrame> RequestAsync(ClientFrame frame, bool isFirst, long begunAt, CancellationToken abandoned)
     {
         ServerFrame response = new() { CorrelationId = frame.CorrelationId };
-        if (frame.BodyCase == ClientFrame.BodyOneofCase.Command)
-            response.Command = await ExecuteAsync(frame.Group, frame.Command, begunAt, abandoned);
+        if (frame.Command?.EndSession is not null)
+            response.Command = await EndSessionAsync(frame.Group, frame.Command, begunAt, abandoned);
+        else if (frame.Command is { } command)
+            response.Command = await gateway.ExecuteAsync(frame.Group, command, caller, abandoned, begunAt: begunAt);
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Query)
             response.Query = await gateway.QueryAsync(frame.Group, frame.Query, caller, abandoned, isCounted: isFirst, begunAt: begunAt);
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Cluster)
@@ -286,12 +288,12 @@ internal sealed class WireRequestHandler(
         _open.Done();
     }
 
-    private async Task<CommandAnswer> ExecuteAsync(int group, Command command, long begunAt, CancellationToken abandoned)
+    private async Task<CommandAnswer> EndSessionAsync(int group, Command command, long begunAt, CancellationToken abandoned)
     {
         CommandAnswer response = await gateway.ExecuteAsync(group, command, caller, abandoned, begunAt: begunAt);
         // When the client closes a session, unsubscribe from the session's end notification here. If this silo has no
         // replica of the session's group, the notification never fires and the subscription would remain.
-        if (command.OperationCase == Command.OperationOneofCase.EndSession && response.Result.Error is ErrorCode.Ok or ErrorCode.SessionNotFound)
+        if (response.Result.Error is ErrorCode.Ok or ErrorCode.SessionNotFound)
             watches.Remove((group, command.SessionId));
         return response;
     }
