@@ -132,14 +132,14 @@ public sealed partial class SiloGroups
     }
 
     /// <summary>Handles a request from another silo.</summary>
-    public Task<ForwardedAnswer> AnswerAsync(ForwardedRequest request, CancellationToken abandoned)
+    public async Task<ForwardedAnswer> AnswerAsync(ForwardedRequest request, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(request);
         if (request.RequestCase == ForwardedRequest.RequestOneofCase.Bootstrap)
-            return Task.FromResult(new ForwardedAnswer { Bootstrap = Bootstrap!.Respond(), Last = true });
+            return new ForwardedAnswer { Bootstrap = Bootstrap!.Respond(), Last = true };
         if (Find(request.Group) is { } group)
-            return group.RespondAsync(request, abandoned);
-        return Task.FromResult(ForwardedAnswers.Failed(ErrorCode.InvalidRequest, $"Group {request.Group} does not exist."));
+            return await group.RespondAsync(request, abandoned);
+        return ForwardedAnswers.Failed(ErrorCode.InvalidRequest, $"Group {request.Group} does not exist.");
     }
 
     /// <summary>
