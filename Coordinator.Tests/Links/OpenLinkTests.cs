@@ -70,6 +70,34 @@ public sealed class OpenLinkTests : IAsyncLifetime
         await _b.LoggedAsync("failed HMAC verification");
     }
 
+    [Fact]
+    public async Task A_caller_that_resumes_immediately_does_not_abandon_its_completed_request()
+    {
+        using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
+        LinkHmac seal = await OpenAsync(a);
+        await UntilAsync(() => _b.IsUp("a"));
+        Task? first = null;
+        new InlineContext().Post(_ => first = _b.Links.AskAsync("a", new ForwardedRequest(), CancellationToken.None), null);
+
+        await RespondAsync();
+        await first!;
+        Task second = _b.Links.AskAsync("a", new ForwardedRequest(), CancellationToken.None);
+
+        Assert.DoesNotContain(await RespondAsync(), frame => frame.Abandon is not null);
+        await second;
+
+        // Responds to the next request, and returns the frames that have arrived until then.
+        async Task<List<LinkFrame>> RespondAsync()
+        {
+            List<LinkFrame> frames = [];
+            LinkFrame? request;
+            while ((request = frames.Find(frame => frame.Request is not null)) is null)
+                frames.AddRange(await a.ReceiveFramesAsync());
+            await a.SendSealedAsync(seal, new LinkFrame { CorrelationId = request.CorrelationId, Answer = new() { Last = true } });
+            return frames;
+        }
+    }
+
     private static async Task<(LinkedCluster Cluster, LinkedSilo B, LinkedSilo C)> StartAsync()
     {
         LinkedCluster cluster = new("a", "b", "c");
@@ -84,5 +112,17 @@ public sealed class OpenLinkTests : IAsyncLifetime
             await caller.ShakeHandsAsync(RawLink.Hello(), "a secret of the tests' own");
         Assert.Equal(LinkRefusal.Accepted, verdict?.Refusal);
         return proofs.SealToListener();
+    }
+
+    /// <summary>Runs a continuation before the code that resumed it continues, as a faster thread would.</summary>
+    private sealed class InlineContext : SynchronizationContext
+    {
+        public override void Post(SendOrPostCallback d, object? state)
+        {
+            SynchronizationContext? previous = Current;
+            SetSynchronizationContext(this);
+            d(state);
+            SetSynchronizationContext(previous);
+        }
     }
 }

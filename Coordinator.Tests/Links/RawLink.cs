@@ -112,5 +112,17 @@ internal sealed class RawLink : IDisposable
         }
     }
 
+    /// <summary>Receives the frames of one message, without verifying its HMAC.</summary>
+    public async Task<List<LinkFrame>> ReceiveFramesAsync()
+    {
+        byte[] message = await ReceiveBytesAsync();
+        Assert.NotEmpty(message);
+        using BinaryReader reader = new(new MemoryStream(message));
+        List<LinkFrame> frames = [];
+        while (reader.BaseStream.Position < message.Length - LinkHmac.Bytes)
+            frames.Add(LinkFrame.Parser.ParseFrom(reader.ReadBytes(reader.ReadInt32())));
+        return frames;
+    }
+
     public void Dispose() => _socket.Dispose();
 }
