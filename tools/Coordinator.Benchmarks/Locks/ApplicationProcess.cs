@@ -65,7 +65,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         application._process.BeginErrorReadLine();
         try
         {
-            await application._said.Reader.ReadAsync().AsTask().WaitAsync(MaxStart);
+            await application.ReadResponseAsync().WaitAsync(MaxStart);
             if (launcher.Length > 0)
                 application.Pid = ProcessUsageReader.Tree(application.Pid)[1];
             return application;
@@ -83,7 +83,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
     {
         await _process.StandardInput.WriteLineAsync(order);
         await _process.StandardInput.FlushAsync();
-        return await _said.Reader.ReadAsync();
+        return await ReadResponseAsync();
     }
 
     public Task SignalAsync(string signal) => ServerProcess.SignalAsync(Pid, signal);
@@ -107,6 +107,9 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         _process.Dispose();
     }
 
+    private async Task<string> ReadResponseAsync() =>
+        await _said.Reader.WaitToReadAsync() ? await _said.Reader.ReadAsync() : throw new ChannelClosedException(ExitMessage);
+
     private void Observe(string? line)
     {
         if (line == "lost")
@@ -114,6 +117,6 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         else if (line is not null)
             _said.Writer.TryWrite(line);
         else
-            _said.Writer.TryComplete(new IOException(ExitMessage));
+            _said.Writer.TryComplete();
     }
 }
