@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Benchmarks;
 public sealed class AlternatingRoundsTests
 {
     [Fact]
-    public async Task Each_round_starts_with_the_next_subject_and_results_stay_with_their_subject()
+    public async Task Every_second_round_is_reversed_and_results_stay_with_their_subject()
     {
         List<string> order = [];
 
@@ -15,7 +15,7 @@ public sealed class AlternatingRoundsTests
             return Task.FromResult($"{subject}{round}");
         });
 
-        Assert.Equal(["abc", "bca", "cab", "abc"], order.Chunk(3).Select(round => string.Concat(round)));
+        Assert.Equal(["abc", "cba", "abc", "cba"], order.Chunk(3).Select(round => string.Concat(round)));
         Assert.Equal(["a0 a1 a2 a3", "b0 b1 b2 b3", "c0 c1 c2 c3"], results.Select(rounds => string.Join(' ', rounds)));
     }
 }

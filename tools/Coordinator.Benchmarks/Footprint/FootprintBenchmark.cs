@@ -12,15 +12,15 @@ namespace Coordinator.Benchmarks.Footprint;
 internal static class FootprintBenchmark
 {
     // Single starts and handovers of one build differ by a factor of up to two.
-    private const int Rounds = 7;
+    private const int Rounds = 8;
     private const string SpinLimit = "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit";
 
     // The default covers one health check of each instance. A shorter period can miss its connection and statements.
     private static readonly NumberOption IdleSeconds = new("--seconds", Default: 60, Min: 1, Max: 600);
 
     /// <summary>
-    /// The time between startup and the measured idle period. It includes the first health check of the instance that
-    /// started last, which opens a connection and compiles code.
+    /// The time between startup and the measured idle period. It includes the first periodic health check of the
+    /// instance that started last, which opens a connection and compiles code.
     /// </summary>
     private static readonly TimeSpan Settle = TimeSpan.FromSeconds(65);
 
