@@ -24,7 +24,7 @@ internal static class FootprintBenchmark
     /// </summary>
     private static readonly TimeSpan Settle = TimeSpan.FromSeconds(65);
 
-    private static readonly string[] Modes = [nameof(InstanceConnections.Direct), nameof(InstanceConnections.ThroughDatabase)];
+    public static IReadOnlyList<string> Modes { get; } = [nameof(InstanceConnections.Direct), nameof(InstanceConnections.ThroughDatabase)];
 
     public static async Task<int> RunAsync(string[] args)
     {

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Coordinator.Benchmarks.Compare;
 using Coordinator.Benchmarks.Locks;
-using Coordinator.InApplication;
 
 namespace Coordinator.Benchmarks.Footprint;
 
@@ -36,10 +35,17 @@ internal static class StartupCostBenchmark
         Console.WriteLine(MachineDescription.Description);
         Console.WriteLine($"CPU seconds from the start of the only instance to its first lock: the median of {rounds} rounds, and its ratio to the first row.");
         FootprintBenchmark.UseDefaultSpinLimit();
+        foreach (string mode in FootprintBenchmark.Modes)
+            await CompareAsync(programs, mode, rounds, stopped);
+    }
+
+    private static async Task CompareAsync(List<string?> programs, string mode, int rounds, CancellationToken stopped)
+    {
+        Console.WriteLine(mode);
         await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
         // The first start creates the cluster, and is not counted.
-        await MeasureAsync(programs[0], database, stopped);
-        List<double>[] seconds = await AlternatingRounds.MeasureAsync(programs, rounds, program => MeasureAsync(program, database, stopped));
+        await MeasureAsync(programs[0], mode, database, stopped);
+        List<double>[] seconds = await AlternatingRounds.MeasureAsync(programs, rounds, program => MeasureAsync(program, mode, database, stopped));
         double first = BenchmarkTargetResult.Median([.. seconds[0]]);
         foreach ((string? program, List<double> samples) in programs.Zip(seconds))
         {
@@ -48,11 +54,11 @@ internal static class StartupCostBenchmark
         }
     }
 
-    private static async Task<double> MeasureAsync(string? program, PostgresPrimaryStandbyPair database, CancellationToken stopped)
+    private static async Task<double> MeasureAsync(string? program, string mode, PostgresPrimaryStandbyPair database, CancellationToken stopped)
     {
         stopped.ThrowIfCancellationRequested();
         await using ApplicationProcess instance = await ApplicationProcess.StartBuildAsync(
-            program, [FootprintBenchmarkApp.Command, nameof(InstanceConnections.Direct), database.ConnectionString], database);
+            program, [FootprintBenchmarkApp.Command, mode, database.ConnectionString], database);
         return ProcessUsageReader.Of([instance.Pid]).TotalSeconds;
     }
 
