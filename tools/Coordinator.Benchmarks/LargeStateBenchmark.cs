@@ -21,7 +21,7 @@ internal static class LargeStateBenchmark
     private const int Workers = 500;
     private const int KeysPerLock = 10;
     private const int LocksPerSession = 10;
-    private const int ComparedRestarts = 5;
+    private const int ComparedRestarts = 6;
     private const double Mebibyte = 1 << 20;
 
     /// <summary>From this size, a snapshot is due every 200,000 entries. An average restart replays half.</summary>

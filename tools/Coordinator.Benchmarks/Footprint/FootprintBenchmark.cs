@@ -13,6 +13,7 @@ internal static class FootprintBenchmark
 {
     // Single starts and handovers of one build differ by a factor of up to two.
     private const int Rounds = 8;
+    private const double Mebibyte = 1 << 20;
     private const string SpinLimit = "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit";
 
     // The default covers one health check of each instance. A shorter period can miss its connection and statements.
@@ -90,12 +91,13 @@ internal static class FootprintBenchmark
         PrintPairs("Npgsql spans/s, idle", "F2", PerSecond(usage => usage.Spans));
         PrintPairs("% of a core, idle, without recompilation", "F2", PerSecond(usage => (usage.Cpu - usage.Recompiling).TotalSeconds * 100));
         PrintPairs("% of a core for recompilation", "F2", PerSecond(usage => usage.Recompiling.TotalSeconds * 100));
-        PrintPairs("Resident MiB, idle", "F0", after.Select(usage => usage.ResidentBytes / (double)(1 << 20)));
-        PrintPairs("Private MiB, idle", "F0", after.Select(usage => usage.PrivateBytes / (double)(1 << 20)));
+        PrintPairs("Resident MiB, idle", "F0", after.Select(usage => usage.ResidentBytes / Mebibyte));
+        PrintPairs("Private MiB, idle", "F0", after.Select(usage => usage.PrivateBytes / Mebibyte));
     }
 
     private static void PrintRounds(List<FootprintRound>[] deployments)
     {
+        PrintMedians("Private MiB before the load", "F1", round => round.PrivateBytes[0] / Mebibyte, round => round.PrivateBytes[1] / Mebibyte);
         PrintPairs("Connections, peak of all rounds", "F0", deployments.SelectMany(
             rounds => new double[] { rounds.Max(round => round.PeakConnections[0]), rounds.Max(round => round.PeakConnections[1]) }));
         PrintMedians("Locks/s under load, not warmed up", "F0", round => round.LocksPerSecond[0], round => round.LocksPerSecond[1]);

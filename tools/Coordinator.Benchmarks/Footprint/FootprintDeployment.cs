@@ -41,6 +41,7 @@ internal sealed class FootprintDeployment(string kind, string? program, Postgres
     {
         await StartAsync();
         await Task.Delay(Settle, stopped);
+        long[] memory = [.. _instances.Select(instance => ProcessUsageReader.PrivateBytes(instance.Process.Pid))];
         Task<string[]> load = Task.WhenAll(_instances.Select(instance => instance.Process.RequestAsync($"load {LoadSeconds}")));
         Dictionary<string, int> peaks = await server.PeakConnectionsAsync(load);
         int[] connections = [.. _instances.Select(instance => peaks.GetValueOrDefault(instance.Name))];
@@ -51,7 +52,7 @@ internal sealed class FootprintDeployment(string kind, string? program, Postgres
         await StopAsync();
         TimeSpan afterStop = await AddInstanceAsync();
         TimeSpan startCpu = ProcessUsageReader.Of([_instances[0].Process.Pid]);
-        return new FootprintRound(connections, rates, handover, afterStop, startCpu, await MeasureStartAfterKillAsync(stopped));
+        return new FootprintRound(memory, connections, rates, handover, afterStop, startCpu, await MeasureStartAfterKillAsync(stopped));
     }
 
     public async Task StopAsync()

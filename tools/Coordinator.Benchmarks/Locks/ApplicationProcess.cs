@@ -6,19 +6,18 @@ namespace Coordinator.Benchmarks.Locks;
 /// <summary>A child process that runs a sample application, such as <see cref="LockBenchmarkApp"/>.</summary>
 internal sealed class ApplicationProcess : IAsyncDisposable
 {
-    private const string ExitMessage =
-        "The application exited without responding. If it is an older baseline, it might lack this benchmark. See docs/reference/performance.md.";
-
     private static readonly TimeSpan MaxStart = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan MaxStop = TimeSpan.FromSeconds(10);
 
     private readonly Process _process;
+    private readonly string _name;
     private readonly Channel<string> _said = Channel.CreateUnbounded<string>();
     private readonly TaskCompletionSource<long> _lost = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    private ApplicationProcess(Process process)
+    private ApplicationProcess(Process process, string name)
     {
         _process = process;
+        _name = name;
         Pid = process.Id;
         process.OutputDataReceived += (_, line) => Observe(line.Data);
         process.ErrorDataReceived += (_, line) =>
@@ -60,7 +59,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         };
         // Put temporary files in the database's folder, so that they are deleted even if the process is killed.
         start.Environment["TMPDIR"] = database.Folder;
-        ApplicationProcess application = new(Process.Start(start)!);
+        ApplicationProcess application = new(Process.Start(start)!, $"{program ?? own[^1]} {arguments[0]}");
         application._process.BeginOutputReadLine();
         application._process.BeginErrorReadLine();
         try
@@ -107,8 +106,15 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         _process.Dispose();
     }
 
-    private async Task<string> ReadResponseAsync() =>
-        await _said.Reader.WaitToReadAsync() ? await _said.Reader.ReadAsync() : throw new ChannelClosedException(ExitMessage);
+    private async Task<string> ReadResponseAsync()
+    {
+        if (await _said.Reader.WaitToReadAsync())
+            return await _said.Reader.ReadAsync();
+        await _process.WaitForExitAsync();
+        throw new ChannelClosedException(
+            $"The application '{_name}' exited with code {_process.ExitCode} without responding. "
+            + "If it is an older baseline, it might lack this benchmark. See docs/reference/performance.md.");
+    }
 
     private void Observe(string? line)
     {
