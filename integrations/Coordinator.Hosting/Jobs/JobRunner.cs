@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Coordinator.Client;
-using Coordinator.Client.Telemetry;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -14,7 +13,7 @@ namespace Coordinator.Hosting;
 internal sealed class JobRunner(
     IEnumerable<JobDefinition> jobs, LocalJobRegistry states, IServiceProvider services, EffectiveBackgroundWorkOptions work,
     IServiceScopeFactory scopes, LeaderServiceStopSignal leaders, TimeSpan shutdownTimeout, TimeProvider time, ILogger log)
-    : BackgroundService, IHostedLifecycleService
+    : BackgroundWorkRunner(scopes), IHostedLifecycleService
 {
     /// <summary>
     /// The maximum time to wait for job runs to end after they are canceled at shutdown. An equal part of the shutdown
@@ -41,7 +40,7 @@ internal sealed class JobRunner(
         {
             JobOptionsApplier settings = new(job.Name, services, work, time, log);
             _settings.Add(settings);
-            settings.State.Options.Scopes.Check(scopes);
+            settings.State.Options.Scopes.Check(Scopes);
             // A job that this instance does not run can depend on services that only other instances register.
             if (settings.State.IsEnabled)
                 job.Check?.Invoke(services);
@@ -58,7 +57,7 @@ internal sealed class JobRunner(
                 throw new InvalidOperationException(
                     $"Job \"{nested.Name}\" has a name that is reserved for the partitions of job \"{job.Name}\". Rename one of the jobs.");
             }
-            states.Add(new PartitionedJobRunner(settings.State, source, client, states, scopes, time, log));
+            states.Add(new PartitionedJobRunner(settings.State, source, client, states, Scopes, time, log));
         }
         return base.StartAsync(cancellationToken);
     }
@@ -95,9 +94,8 @@ internal sealed class JobRunner(
         base.Dispose();
     }
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async Task RunAsync(CancellationToken stoppingToken)
     {
-        RequestTracing.Suppress();
         using CancellationTokenRegistration atEnd = stoppingToken.UnsafeRegister(_ => Stop(), null);
         // Also stop this runner when the leader services begin to shut down. The host might stop the leader services
         // first, and their shutdown can take a long time.
@@ -170,7 +168,7 @@ internal sealed class JobRunner(
         CoordinatorClient client = services.GetCoordinatorClient(state.Options.ClientKey);
         JobLoop loop = new(
             state, client, followers, new JobRunSession(state, client, _sessions), work.Runs,
-            start => ExecuteAsync(new JobExecution(state, start, job.Create, scopes, time, jobLog)), time, jobLog)
+            start => ExecuteAsync(new JobExecution(state, start, job.Create, Scopes, time, jobLog)), time, jobLog)
         {
             TryRetire = tryRetire,
         };

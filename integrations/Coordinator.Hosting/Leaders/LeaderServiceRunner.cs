@@ -1,5 +1,4 @@
 using Coordinator.Client;
-using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -15,7 +14,8 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal sealed class LeaderServiceRunner<TService>(
     LeaderServiceState state, CoordinatorClient client, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
-    LeaderServiceStopSignal leaders, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
+    LeaderServiceStopSignal leaders, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log)
+    : BackgroundWorkRunner(scopes), IHostedLifecycleService
     where TService : LeaderBackgroundService
 {
     private readonly LeaderCampaign _campaign = new(state, client, time, log);
@@ -23,7 +23,7 @@ internal sealed class LeaderServiceRunner<TService>(
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        _options.Scopes.Check(scopes);
+        _options.Scopes.Check(Scopes);
         return Task.CompletedTask;
     }
 
@@ -41,9 +41,8 @@ internal sealed class LeaderServiceRunner<TService>(
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async Task RunAsync(CancellationToken stoppingToken)
     {
-        RequestTracing.Suppress();
         // Cancel all leader services of the process at once instead of one after another.
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         using CancellationTokenRegistration atHostsEnd = lifetime.ApplicationStopping.UnsafeRegister(_ => Report(stopping), null);
@@ -78,9 +77,9 @@ internal sealed class LeaderServiceRunner<TService>(
                     pause.Reset();
                 if (fault is null)
                     continue;
-                state.Failed(FailureSummaryFormatter.Of(fault, scopes), time.GetElapsedTime(campaigned));
+                state.Failed(FailureSummaryFormatter.Of(fault, Scopes), time.GetElapsedTime(campaigned));
                 TimeSpan next = pause.NextDelayWithJitter();
-                LeaderServiceLog.Failed(log, FailureSummaryFormatter.Redact(fault, scopes), state.Name, DurationFormat.Of(next));
+                LeaderServiceLog.Failed(log, FailureSummaryFormatter.Redact(fault, Scopes), state.Name, DurationFormat.Of(next));
                 await Task.Delay(next, time, stopping.Token);
             }
         }
@@ -120,7 +119,7 @@ internal sealed class LeaderServiceRunner<TService>(
         try
         {
             await execution.RunAsync(
-                scopes, _options.Scopes, scope => scope.GetRequiredService<TService>(), service => service.RunAsync(leadership, term.Token), term.Token);
+                Scopes, _options.Scopes, scope => scope.GetRequiredService<TService>(), service => service.RunAsync(leadership, term.Token), term.Token);
             if (!IsOver())
             {
                 state.IdleReason = "The service returned without being canceled, so this instance does not campaign until it restarts.";
@@ -138,7 +137,7 @@ internal sealed class LeaderServiceRunner<TService>(
         }
         catch (Exception e) when (IsOver())
         {
-            LeaderServiceLog.FailedToEnd(log, FailureSummaryFormatter.Redact(e, scopes), state.Name);
+            LeaderServiceLog.FailedToEnd(log, FailureSummaryFormatter.Redact(e, Scopes), state.Name);
         }
         catch (Exception e)
         {
@@ -155,20 +154,6 @@ internal sealed class LeaderServiceRunner<TService>(
         // is canceled, because it noticed a lost leadership, a release request or its own handover.
         bool IsOver() => term.IsCancellationRequested || leadership.ReleaseRequested.IsCancellationRequested
             || leadership.LostToken.IsCancellationRequested;
-    }
-
-    /// <summary>Returns whether the host was disposed without being stopped, which is common in tests.</summary>
-    private bool IsHostDisposed()
-    {
-        try
-        {
-            scopes.CreateScope().Dispose();
-            return false;
-        }
-        catch (ObjectDisposedException)
-        {
-            return true;
-        }
     }
 
     private void BecomeOverdue(HoldingHandle leadership)

@@ -1,6 +1,5 @@
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
-using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -15,7 +14,8 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal sealed class PartitionedServiceRunner<TService>(
     PartitionedServiceState state, IServiceProvider services, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
-    LeaderServiceStopSignal leaders, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
+    LeaderServiceStopSignal leaders, EffectiveBackgroundWorkOptions work, TimeProvider time, ILogger log)
+    : BackgroundWorkRunner(scopes), IHostedLifecycleService
     where TService : PartitionedService
 {
     private static readonly TimeSpan MaxHandover = TimeSpan.FromMinutes(2);
@@ -33,12 +33,12 @@ internal sealed class PartitionedServiceRunner<TService>(
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         _reloads = new(services, state.Name, $"partitioned service \"{state.Name}\"", Apply, log);
-        Current.Scopes.Check(scopes);
+        Current.Scopes.Check(Scopes);
         _client = services.GetCoordinatorClient(Current.ClientKey);
         PartitionNameStore store = new(_client.Configuration, state.Name, PartitionedServiceKeyNames.SourceOf(state.Name), log);
         if (Current.PartitionSource is { } source)
         {
-            state.Source = new(state.Name, source, store, PartitionSet.MaxCount, FindNameProblem, scopes, time, log)
+            state.Source = new(state.Name, source, store, PartitionSet.MaxCount, FindNameProblem, Scopes, time, log)
             {
                 MaxBytes = PartitionSet.MaxBytes,
                 Platform = _client.Platform,
@@ -74,9 +74,8 @@ internal sealed class PartitionedServiceRunner<TService>(
         base.Dispose();
     }
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async Task RunAsync(CancellationToken stoppingToken)
     {
-        RequestTracing.Suppress();
         using IDisposable measured = PartitionTelemetry.Observe(state);
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, lifetime.ApplicationStopping, leaders.Token);
         string[] all = [.. services.GetServices<PartitionedServiceState>().Select(service => service.Name).Order(StringComparer.Ordinal)];
@@ -191,7 +190,7 @@ internal sealed class PartitionedServiceRunner<TService>(
         // Safety rule 31: the lock can be lost during the wait for the start.
         partition.ThrowIfLost();
         using BackgroundWorkExecution execution = new("partition", state.Name, partition.Name, partition, _partitionLog);
-        await execution.RunAsync(scopes, Current.Scopes, scope => scope.GetRequiredService<TService>(), RunServiceAsync, stopping);
+        await execution.RunAsync(Scopes, Current.Scopes, scope => scope.GetRequiredService<TService>(), RunServiceAsync, stopping);
         if (!stopping.IsCancellationRequested && !lifetime.ApplicationStopping.IsCancellationRequested)
             PartitionLog.Returned(_partitionLog, partition.Name, state.Name);
 
@@ -223,7 +222,7 @@ internal sealed class PartitionedServiceRunner<TService>(
                 PartitionLog.Stopped(_partitionLog, stopped.Partition, state.Name, stopped.Reason);
                 break;
             case PartitionMemberEvent.Failed failed:
-                PartitionLog.Failed(_partitionLog, FailureSummaryFormatter.Redact(failed.Exception, scopes), failed.Partition, state.Name);
+                PartitionLog.Failed(_partitionLog, FailureSummaryFormatter.Redact(failed.Exception, Scopes), failed.Partition, state.Name);
                 break;
             case PartitionMemberEvent.IgnoresCancellation overdue:
                 PartitionLog.IsOverdue(_partitionLog, overdue.Partition, state.Name, DurationFormat.Of(Current.StopTimeout));
