@@ -8,7 +8,8 @@ namespace Coordinator.Server.Instances.WarmUp;
 /// <remarks>
 /// Most of the compilation time of asynchronous code goes into the framework's generic methods that are instantiated
 /// over its state machines. Reflection does not list such instantiations, so this class reads the calls from the IL.
-/// It does not follow virtual calls to their overrides.
+/// It does not follow virtual calls to their overrides. It avoids allocations, because an idle instance collects
+/// garbage rarely and keeps that memory.
 /// </remarks>
 /// <param name="isFollowed">Returns whether calls to a type are followed.</param>
 /// <param name="canContinue">Called before each method, and returns false to compile no further method.</param>
@@ -21,6 +22,7 @@ internal sealed class JitPrecompiler(Func<Type, bool> isFollowed, Func<bool> can
         .Select(field => (OpCode)field.GetValue(null)!).ToDictionary(code => code.Value, code => code.OperandType);
 
     private readonly HashSet<MethodBase> _found = [];
+    private readonly HashSet<(Module, int Token)> _resolved = [];
     private readonly Queue<MethodBase> _pending = [];
 
     /// <summary>The methods that have been reached so far.</summary>
@@ -29,14 +31,20 @@ internal sealed class JitPrecompiler(Func<Type, bool> isFollowed, Func<bool> can
     /// <summary>Compiles the type's methods with this name, and the methods that they reach.</summary>
     public void Compile(Type type, string name)
     {
-        Add(type.GetMember(name, Declared).Cast<MethodBase>());
+        AddAll(type.GetMember(name, Declared));
         while (canContinue() && _pending.TryDequeue(out MethodBase? method))
             Compile(method);
     }
 
-    private void Add(params IEnumerable<MethodBase> methods)
+    private void AddAll(MemberInfo[] methods)
     {
-        foreach (MethodBase method in methods.Where(method => !method.ContainsGenericParameters && _found.Add(method)))
+        foreach (MethodBase method in methods.Cast<MethodBase>())
+            Add(method);
+    }
+
+    private void Add(MethodBase method)
+    {
+        if (!method.ContainsGenericParameters && _found.Add(method))
             _pending.Enqueue(method);
     }
 
@@ -45,20 +53,30 @@ internal sealed class JitPrecompiler(Func<Type, bool> isFollowed, Func<bool> can
         if (method.GetMethodBody()?.GetILAsByteArray() is not { } il)
             return;
         Type[] ofType = method.DeclaringType!.GenericTypeArguments, ofMethod = ArgumentsOf(method);
-        RuntimeHelpers.PrepareMethod(method.MethodHandle, [.. ofType.Concat(ofMethod).Select(argument => argument.TypeHandle)]);
+        Type[] arguments = [.. ofType, .. ofMethod];
+        RuntimeHelpers.PrepareMethod(method.MethodHandle, Array.ConvertAll(arguments, argument => argument.TypeHandle));
         if (method.GetCustomAttribute<StateMachineAttribute>()?.StateMachineType is { } machine)
-            Add((machine.IsGenericTypeDefinition ? machine.MakeGenericType([.. ofType, .. ofMethod]) : machine).GetMethod("MoveNext", Declared)!);
+            Add((machine.IsGenericTypeDefinition ? machine.MakeGenericType(arguments) : machine).GetMethod("MoveNext", Declared)!);
         // The runtime calls the box that holds a suspended state machine through interfaces and delegates.
         if (method.IsConstructor && method.DeclaringType.Name.StartsWith("AsyncStateMachineBox", StringComparison.Ordinal))
-            Add([.. method.DeclaringType.GetMember("MoveNext", Declared).Cast<MethodBase>(), .. method.DeclaringType.GetConstructors(Declared)]);
-        Add(FindCalls(il).Select(token => method.Module.ResolveMethod(token, ofType, ofMethod)!).Where(IsFollowed));
+            AddAll([.. method.DeclaringType.GetMember("MoveNext", Declared), .. method.DeclaringType.GetConstructors(Declared)]);
+        foreach (int token in FindCalls(il))
+        {
+            // In a method without type arguments, a token refers to the same method throughout its module.
+            if (arguments.Length == 0 && !_resolved.Add((method.Module, token)))
+                continue;
+            MethodBase called = method.Module.ResolveMethod(token, ofType.Length == 0 ? null : ofType, ofMethod.Length == 0 ? null : ofMethod)!;
+            if (!_found.Contains(called) && IsFollowed(called))
+                Add(called);
+        }
     }
 
     private static Type[] ArgumentsOf(MethodBase method) => method.IsGenericMethod ? method.GetGenericArguments() : [];
 
+    private static bool HasStateMachine(Type[] arguments) => Array.Exists(arguments, argument => argument.IsAssignableTo(typeof(IAsyncStateMachine)));
+
     private bool IsFollowed(MethodBase method) => method.DeclaringType is { } type && (isFollowed(type)
-        || (!type.Name.StartsWith("Debug", StringComparison.Ordinal)
-            && type.GenericTypeArguments.Concat(ArgumentsOf(method)).Any(typeof(IAsyncStateMachine).IsAssignableFrom)));
+        || (!type.Name.StartsWith("Debug", StringComparison.Ordinal) && (HasStateMachine(type.GenericTypeArguments) || HasStateMachine(ArgumentsOf(method)))));
 
     /// <summary>Returns the metadata tokens of the methods that the IL calls or creates delegates for.</summary>
     private static IEnumerable<int> FindCalls(byte[] il)
