@@ -3,6 +3,9 @@ namespace Coordinator.Benchmarks.Soak;
 /// <summary>Extrapolates what each database writes in a day of idling and for a million locks.</summary>
 internal static class DatabaseWriteEstimator
 {
+    // Enough locks to cause a snapshot. A smaller sample would either omit that cost or multiply it.
+    private const int Locks = 50_000;
+
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan IdleTime = TimeSpan.FromMinutes(1);
 
@@ -14,11 +17,11 @@ internal static class DatabaseWriteEstimator
 
     public static async Task PrintLocksAsync(SoakDeployment deployment, CancellationToken stopped)
     {
-        foreach ((int workers, int locks) in new[] { (1, 5_000), (100, 50_000) })
+        foreach (int workers in new[] { 1, 100 })
         {
             await PrintAsync(
-                $"A million locks, {workers} at a time", 1e6 / locks, deployment,
-                () => deployment.Instances[^1].RequestAsync($"locks {workers} {locks / workers}").WaitAsync(stopped));
+                $"A million locks, {workers} at a time", 1e6 / Locks, deployment,
+                () => deployment.Instances[^1].RequestAsync($"locks {workers} {Locks / workers}").WaitAsync(stopped));
         }
     }
 
