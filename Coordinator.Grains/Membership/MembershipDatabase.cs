@@ -44,12 +44,13 @@ internal sealed class MembershipDatabase(string name, string connectionString) :
     }
 
     /// <summary>Runs one statement and returns its rows.</summary>
+    /// <remarks>The statement is prepared, because planning a heartbeat costs PostgreSQL more than running it.</remarks>
     public Task<List<T>> QueryAsync<T>(string sql, Func<NpgsqlDataReader, T> read, params object[] values) => UseAsync(async source =>
     {
         await using PooledCommand command = source.CreateCommand(sql);
         foreach (object value in values)
             command.Parameters.AddValue(value);
-        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
+        await using NpgsqlDataReader reader = await command.ExecutePreparedReaderAsync();
         List<T> rows = [];
         while (await reader.ReadAsync())
             rows.Add(read(reader));

@@ -23,17 +23,27 @@ internal sealed class PooledCommand(ConnectionSource source, string sql) : IAsyn
     public Task<object?> ExecuteScalarAsync(CancellationToken cancellationToken = default) =>
         RunAsync(batch => batch.ExecuteScalarAsync(cancellationToken), cancellationToken);
 
-    public async Task<NpgsqlDataReader> ExecuteReaderAsync(CancellationToken cancellationToken = default)
-    {
-        _reading = await source.OpenConnectionAsync(cancellationToken);
-        _batch = ConnectionSource.CreateBatch(_reading, _command);
-        return await source.ObserveAsync(_batch.ExecuteReaderAsync(System.Data.CommandBehavior.CloseConnection, cancellationToken));
-    }
+    public Task<NpgsqlDataReader> ExecuteReaderAsync(CancellationToken cancellationToken = default) => ReadAsync(prepares: false, cancellationToken);
+
+    /// <summary>
+    /// Like <see cref="ExecuteReaderAsync"/>, but a direct connection keeps the statement's plan for later commands.
+    /// The statement's text must not vary.
+    /// </summary>
+    public Task<NpgsqlDataReader> ExecutePreparedReaderAsync() => ReadAsync(prepares: true, CancellationToken.None);
 
     public async ValueTask DisposeAsync()
     {
         await (_reading?.DisposeAsync() ?? ValueTask.CompletedTask);
         _batch?.Dispose();
+    }
+
+    private async Task<NpgsqlDataReader> ReadAsync(bool prepares, CancellationToken cancellationToken)
+    {
+        _reading = await source.OpenConnectionAsync(cancellationToken);
+        _batch = ConnectionSource.CreateBatch(_reading, _command);
+        if (prepares && _reading.IsDirect())
+            await _batch.PrepareAsync(cancellationToken);
+        return await source.ObserveAsync(_batch.ExecuteReaderAsync(System.Data.CommandBehavior.CloseConnection, cancellationToken));
     }
 
     private async Task<T> RunAsync<T>(Func<NpgsqlBatch, Task<T>> execute, CancellationToken cancellationToken)
