@@ -65,6 +65,9 @@ internal sealed class CompareCommand
                 await comparison.WarmUpAsync();
                 foreach (BenchmarkCase row in _options.Rows.Where(row => !row.Baseline && row != BenchmarkCase.Cold))
                     await AddAsync(row, () => comparison.MeasureAsync(row));
+                string idle = TextReportFormatter.OfIdle(await comparison.MeasureIdleAsync());
+                _progress.Clear();
+                Console.WriteLine(idle);
             }
             if (areBaselinesDone)
                 continue;

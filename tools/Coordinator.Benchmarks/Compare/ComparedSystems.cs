@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Coordinator.Benchmarks.Etcd;
 using Coordinator.Benchmarks.Rivals;
 using Coordinator.Benchmarks.Security;
@@ -12,6 +13,7 @@ namespace Coordinator.Benchmarks.Compare;
 internal sealed class ComparedSystems : IAsyncDisposable
 {
     private static readonly TimeSpan ColdPeriod = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan IdlePeriod = TimeSpan.FromSeconds(20);
 
     // The first row uses every client, so that all of them find the leader, as long-lived busy clients do.
     private static readonly BenchmarkCase[] WarmUpRows =
@@ -91,6 +93,23 @@ internal sealed class ComparedSystems : IAsyncDisposable
 
     public Task<BenchmarkCaseResult> MeasureAsync(BenchmarkCase row) =>
         MeasureAsync(row, _options.Rounds, WorkloadRunner.WarmUpOf(_options.Duration), _options.Duration);
+
+    /// <summary>
+    /// Measures the cores that each kind of server process uses without load. An idle system takes that CPU time from
+    /// the system that is being measured.
+    /// </summary>
+    public async Task<(string System, string Processes, double Cores)[]> MeasureIdleAsync()
+    {
+        _progress.Begin("measuring the idle systems");
+        // Let the snapshots, vacuums and JIT compilation of the last row finish.
+        await Task.Delay(IdlePeriod, _stopped);
+        IBenchmarkTarget[] systems = [_coordinator, _etcd, .. _baseline];
+        (string System, MeasuredProcessSet Set, TimeSpan Before)[] sets =
+            [.. systems.SelectMany(system => system.FindProcesses().Select(set => (system.Name, set, set.ProcessorTime)))];
+        long startedAt = Stopwatch.GetTimestamp();
+        await Task.Delay(IdlePeriod, _stopped);
+        return [.. sets.Select(one => (one.System, one.Set.Name, (one.Set.ProcessorTime - one.Before) / Stopwatch.GetElapsedTime(startedAt)))];
+    }
 
     public async ValueTask DisposeAsync()
     {

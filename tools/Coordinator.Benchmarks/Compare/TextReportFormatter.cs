@@ -29,6 +29,10 @@ internal static class TextReportFormatter
         return string.Join('\n', lines);
     }
 
+    public static string OfIdle(IEnumerable<(string System, string Processes, double Cores)> usage) => string.Join('\n', usage.GroupBy(
+        one => one.System,
+        (system, sets) => $"idle {system}, percent of a core: {string.Join(", ", sets.Select(set => $"{set.Processes} {100 * set.Cores:F1}"))}"));
+
     private static string Line(BenchmarkCaseResult result, string on, BenchmarkTargetResult figures, double? ratio) =>
         $"{result.Row.Name,-25}{result.Row.Workers,8} {on,-10} {figures.OpsPerSecond,9:F0} "
         + $"{figures.P50Ms,8:F2}{figures.P99Ms,8:F1}{figures.P999Ms,9:F1}  "
