@@ -24,7 +24,16 @@ public sealed class RegisteredClientTests
     public async Task All_grains_use_the_registered_client_until_they_have_deactivated()
     {
         await using TestCluster cluster = new();
-        await using LocalSiloHost silo = await StartAsync(cluster);
+        TaskCompletionSource arrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using LocalSiloHost silo = await LocalSiloHost.StartAsync(builder => builder.UseCoordinatorClient()
+            .AddIncomingGrainCallFilter(call =>
+            {
+                Task running = call.Invoke();
+                if (call.Grain is IConfigurationGrain && call.TargetId.Key.ToString() == "missing")
+                    arrived.TrySetResult();
+                return running;
+            })
+            .Services.AddCoordinatorClient(cluster.Connect));
         CoordinatorClient other = cluster.CreateClient();
         Assert.Same(silo.Get<CoordinatorClient>(), silo.Grains.GetCoordinator());
 
@@ -45,7 +54,8 @@ public sealed class RegisteredClientTests
 
         await silo.Grains.GetGrain<IReleasingGrain>("with-client").HoldAsync();
         Task waiting = silo.Grains.GetGrain<IConfigurationGrain>("missing").WaitForChangeAsync(0, Long);
-        await silo.Grains.GetGrain<IConfigurationGrain>("missing").GetAsync();
+        // Orleans does not order calls, so the response to a later call would not prove that this one has arrived.
+        await arrived.Task.WaitAsync(Long);
         await silo.StopAsync();
         await Assert.ThrowsAsync<CoordinatorGrainException>(() => waiting);
         Assert.Equal(ErrorCodes.Stopping, (await Assert.ThrowsAsync<CoordinatorGrainException>(order.DescribeAsync)).Code);
