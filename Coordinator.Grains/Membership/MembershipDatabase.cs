@@ -44,7 +44,7 @@ internal sealed class MembershipDatabase(string name, string connectionString) :
     }
 
     /// <summary>Runs one statement and returns its rows.</summary>
-    /// <remarks>The statement is prepared, because planning a heartbeat costs PostgreSQL more than running it.</remarks>
+    /// <remarks>The statement is prepared, because heartbeats repeat it several times a second.</remarks>
     public Task<List<T>> QueryAsync<T>(string sql, Func<NpgsqlDataReader, T> read, params object[] values) => UseAsync(async source =>
     {
         await using PooledCommand command = source.CreateCommand(sql);
