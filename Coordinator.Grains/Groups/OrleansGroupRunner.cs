@@ -25,7 +25,11 @@ internal sealed class OrleansGroupRunner(
     /// <summary>
     /// Loads the existing groups or bootstraps new ones, and keeps their peers running until the silo stops.
     /// </summary>
-    public void Start() => _running = Task.Run(RunAsync);
+    public void Start()
+    {
+        markers.RegisterHost();
+        _running = Task.Run(RunAsync);
+    }
 
     /// <summary>Stops the remaining local peers and then closes the databases.</summary>
     public async ValueTask DisposeAsync()

@@ -17,6 +17,9 @@ internal sealed class DurabilityMarkerStores
 {
     private readonly DurabilityMarkerTable? _table;
     private readonly DurabilityMarkerCopyTables? _copies;
+    private readonly HostRegistry? _ownHosts;
+    private readonly ILogger _log;
+    private HostRecordRenewer? _record;
 
     public DurabilityMarkerStores(OrleansGroupOptions options, PeerStorageLocations locations, ILogger log)
     {
@@ -31,12 +34,17 @@ internal sealed class DurabilityMarkerStores
             _table = new DurabilityMarkerTable(database, isOnSameServer: true, TimeProvider.System, log);
         else
             _copies = new(database, [.. options.Databases.Values], options.DurabilityMarkerFolder, OrleansTables.InstallAsync, TimeProvider.System, log);
+        _log = log;
+        StorageWritePositionCache memory = options.DurabilityMarker.Memory ?? new();
+        // An application instance renews its own record, because it also does so without a silo.
+        _ownHosts = locations.IsShared && !options.IsApplicationInstance ? memory.Hosts : null;
         Options = options.DurabilityMarker with
         {
             IsShared = locations.IsShared,
             PeersMove = true,
             Renews = options.RenewsStorage,
-            Memory = options.DurabilityMarker.Memory ?? new(),
+            Memory = memory,
+            Hosts = _ownHosts ?? options.DurabilityMarker.Hosts,
             Rows = _copies is not null ? _copies.Of : SharedMarker,
             HasVotesOrAcksAsync = _copies is null ? null : _copies.HasVotesOrAcksAsync,
         };
@@ -53,8 +61,17 @@ internal sealed class DurabilityMarkerStores
     /// <summary>The connections to the shared database, or null if each peer has its own database.</summary>
     public DatabaseConnectionPool? Connections => _table?.Connections;
 
+    /// <summary>Starts renewing the record that the other silos of a shared database wait for (safety rule 35).</summary>
+    public void RegisterHost()
+    {
+        if (_ownHosts is not null)
+            _record = new HostRecordRenewer(_ownHosts, new PooledHostConnection(_table!.Connections), _log);
+    }
+
     public async Task CloseAsync()
     {
+        if (_record is not null)
+            await _record.StopAsync(isLeaving: true);
         if (_table is not null)
             await _table.DisposeAsync();
         if (_copies is not null)

@@ -98,6 +98,12 @@ public sealed record OrleansGroupOptions
     /// </summary>
     public bool TrustStorage { get => DurabilityMarker.TrustStorage; init => DurabilityMarker = DurabilityMarker with { TrustStorage = value }; }
 
+    /// <summary>
+    /// Gets a value indicating whether the failovers of a shared database never lose a commit. If so, the groups do not
+    /// wait for the silos that have not reached the new database server. Otherwise, they recover after 15 seconds.
+    /// </summary>
+    public bool LosslessFailovers { get => DurabilityMarker.LosslessFailovers; init => DurabilityMarker = DurabilityMarker with { LosslessFailovers = value }; }
+
     /// <summary>The options of the rollback detection, including <see cref="TrustStorage"/> and the folder.</summary>
     internal WitnessOptions DurabilityMarker { get; init; } = new();
 

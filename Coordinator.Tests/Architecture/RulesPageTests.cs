@@ -18,7 +18,7 @@ public sealed partial class RulesPageTests
     private static readonly int[] Rules = [.. Heading().Matches(Page).Select(match => Number(match.Groups[1].Value))];
 
     [Fact]
-    public void The_rules_are_numbered_consecutively() => Assert.Equal(Enumerable.Range(1, 34), Rules);
+    public void The_rules_are_numbered_consecutively() => Assert.Equal(Enumerable.Range(1, 35), Rules);
 
     [Fact]
     public void Every_rule_cited_in_code_or_documentation_is_on_the_rules_page()

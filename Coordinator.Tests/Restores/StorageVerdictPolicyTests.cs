@@ -1,4 +1,5 @@
-using Coordinator.Peers.Storage;
+using Coordinator.Replica.State;
+using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Restores;
 
@@ -33,6 +34,16 @@ public sealed class StorageVerdictPolicyTests
     [InlineData("current", true, "Recover")]
     public void The_majority_decides_whether_a_shared_database_recovers(string marker, bool isMajorityUnverified, string verdict) => Assert.Equal(
         verdict, $"{StorageVerdictPolicy.Decide(Evidence("Timeline", marker) with { IsShared = true, IsMajorityUnverified = isMajorityUnverified }).Action}");
+
+    [Fact]
+    public void Another_host_causes_a_recovery_despite_a_current_marker()
+    {
+        PeerEvidence server = Evidence("Timeline", "current") with { IsShared = true };
+        PeerEvidence[] cases = [server with { HasUncheckedHost = true }, server with { Change = StorageChange.None, LostActivations = default(GracePeriod) }];
+
+        Assert.All(cases, evidence => Assert.Equal(StorageAction.Recover, StorageVerdictPolicy.Decide(evidence).Action));
+        Assert.All(cases, evidence => Assert.Equal(StorageAction.Continue, StorageVerdictPolicy.Decide(evidence with { IsTrusted = true }).Action));
+    }
 
     [Theory]
     [InlineData(0, 0, false, "None")]

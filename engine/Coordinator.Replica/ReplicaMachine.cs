@@ -48,6 +48,9 @@ public sealed class ReplicaMachine
     private ulong _activationCount;
     private long _tickedUs;
 
+    /// <summary>Whether the database has a new timeline that the other hosts have not checked (safety rule 35).</summary>
+    private bool _isTimelineUnverified;
+
     /// <summary>Creates a replica from a peer's stored state.</summary>
     /// <param name="loaded">
     /// The stored state, which must have been loaded after the new epoch was committed (safety rule 2).
@@ -156,6 +159,9 @@ public sealed class ReplicaMachine
         set => _proposer.Clocks = value;
     }
 
+    /// <inheritdoc cref="CommandProposer.Holds"/>
+    internal GracePeriod LongestHolds => _proposer.Holds.Period;
+
     /// <summary>An observer of applied entries, for invariant checks.</summary>
     internal EntryAppliedCallback? Applied
     {
@@ -207,9 +213,7 @@ public sealed class ReplicaMachine
         _rollbackDetector.Record();
         if (Service == ServiceState.Running && !IsQuiesced)
         {
-            _proposer.Propose();
-            _divergence.ProposeIfDue();
-            _reads.BeginRound();
+            BeginRequests();
             Tick();
             DrainRaft();
         }
@@ -468,6 +472,23 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
+    /// Reports an epoch from a database server whose timeline the peer has not verified. Such a read confirms nothing,
+    /// so a running peer reactivates (safety rule 35).
+    /// </summary>
+    internal void EpochReadOnOtherServer(long asked, long? stored)
+    {
+        if (Service != ServiceState.Running || asked != _replica.Stored.Epoch || stored != asked)
+        {
+            EpochRead(asked, stored);
+            return;
+        }
+
+        OnStorageUnavailable(keepsLog: false);
+        _service.Suspend("The database server was restarted or replaced.");
+        RejectWaitingReads();
+    }
+
+    /// <summary>
     /// Reports that the peer's epoch could not be read from the database. The read is retried if a request is waiting
     /// for the result.
     /// </summary>
@@ -524,8 +545,31 @@ public sealed class ReplicaMachine
             _applier.Replace(CoordinationState.ReadShared(loaded.Snapshot.Data, _replica.Options.RecordPool));
         _rollbackDetector.ObservedPositions.StoreAgain(_replica.NowUs);
         Activate(loaded);
+        _isTimelineUnverified = false;
         _service.Run();
         _applier.MembershipChanged();
+    }
+
+    /// <summary>
+    /// Restricts a single voter that has just reactivated on a new timeline to keep-alives (safety rule 35). Commands
+    /// and linearizable reads wait for <see cref="TimelineVerified"/>.
+    /// </summary>
+    internal void AwaitTimelineVerification()
+    {
+        if (Service != ServiceState.Running)
+            return;
+        _isTimelineUnverified = true;
+        _service.Detail = "The database has failed over, and not all instances have reached the new database server yet.";
+    }
+
+    /// <summary>Ends the restriction of the activation with the given epoch.</summary>
+    internal void TimelineVerified(long epoch)
+    {
+        if (Service != ServiceState.Running || epoch != _replica.Stored.Epoch)
+            return;
+        _isTimelineUnverified = false;
+        _quiescence.Touch();
+        _service.Run();
     }
 
     /// <summary>
@@ -608,6 +652,19 @@ public sealed class ReplicaMachine
         && _replica.NowUs - _ownership.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs + _ownership.ExtraIntervalUs;
 
     private bool IsSinglePeer => _ownership.ExtraIntervalUs > 0;
+
+    private void BeginRequests()
+    {
+        if (_isTimelineUnverified)
+        {
+            _proposer.ProposeOnlyKeepAlives();
+            return;
+        }
+
+        _proposer.Propose();
+        _divergence.ProposeIfDue();
+        _reads.BeginRound();
+    }
 
     private void Tick()
     {

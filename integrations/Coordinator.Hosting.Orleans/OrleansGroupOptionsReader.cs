@@ -32,6 +32,7 @@ internal sealed class OrleansGroupOptionsReader(
             DurabilityMarker = new()
             {
                 TrustStorage = storage.TrustStorage,
+                LosslessFailovers = storage.LosslessFailovers,
                 AcceptsReset = environment.IsDevelopmentOrTest(),
                 Folder = InstanceFolderResolver.MarkersIn(InstanceFolderResolver.Choose(storage, database.ConnectionString, log)),
             },

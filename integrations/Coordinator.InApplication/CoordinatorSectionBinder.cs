@@ -72,6 +72,7 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
     public void BindStorage(InstanceOptions options, IHostEnvironment? environment)
     {
         options.AllowFsyncOff = Reader.Flag(nameof(options.AllowFsyncOff), environment.IsDevelopmentOrTest());
+        options.LosslessFailovers = Reader.Flag(nameof(options.LosslessFailovers), false);
         options.TrustStorage = Reader.Flag(nameof(options.TrustStorage), false);
         options.MaxConfigurationMiB = Reader.Number(nameof(options.MaxConfigurationMiB), 0, 0, int.MaxValue);
         if (Reader.Path(nameof(options.DataFolder)) is { } folder && options.DataFolder is null)

@@ -108,6 +108,9 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// </summary>
     public required bool TrustStorage { get; init; }
 
+    /// <summary>Whether the failovers of a shared database never lose a commit.</summary>
+    public bool LosslessFailovers { get; init; }
+
     /// <inheritdoc cref="ServerOptions.AllowFsyncOff"/>
     public bool AllowFsyncOff { get; init; }
 
@@ -133,7 +136,13 @@ internal sealed record CoordinatorOptions : StorageOptions
     public ServerOptions ToServerOptions() => new()
     {
         DataFolder = DataFolder,
-        DurabilityMarker = new() { Folder = DurabilityMarkerFolder, TrustStorage = TrustStorage, Memory = StorageWritePositionCache },
+        DurabilityMarker = new()
+        {
+            Folder = DurabilityMarkerFolder,
+            TrustStorage = TrustStorage,
+            LosslessFailovers = LosslessFailovers,
+            Memory = StorageWritePositionCache,
+        },
         Interfaces = new() { SecretKeys = SecretKeys, SecretPrefixes = SecretPrefixes, CheckedPrefixes = CheckedPrefixes },
         AllowFsyncOff = AllowFsyncOff,
         Peers = Peers,

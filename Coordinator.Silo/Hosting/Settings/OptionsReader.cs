@@ -105,6 +105,7 @@ internal static class OptionsReader
             StateCheckEntries = settings.Number("StateCheckEntries", 10_000, 100, 10_000_000),
             MaxConfigurationMiB = settings.Number("MaxConfigurationMiB", 0, 0, int.MaxValue),
             TrustStorage = settings.Flag("TrustStorage", false),
+            LosslessFailovers = settings.Flag("LosslessFailovers", false),
             AllowFsyncOff = settings.Flag("AllowFsyncOff", false),
             Postgres = storage.Postgres,
             ConnectionString = storage.ConnectionString,

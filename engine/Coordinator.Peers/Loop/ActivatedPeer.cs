@@ -22,6 +22,9 @@ internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence
     /// <inheritdoc cref="WitnessOptions.IsShared"/>
     public bool IsShared { get; init; }
 
+    /// <summary>The guard of safety rule 35, or null if no other process can take the peer over.</summary>
+    public FailoverGuard? Failovers { get; init; }
+
     /// <summary>The clocks after loading, or null if no recovery's grace period is running.</summary>
     public ReportClocks? Clocks { get; init; }
 }

@@ -66,6 +66,8 @@ public sealed class PeerLoop : IAsyncDisposable
     private readonly PeerTickSubscription _ticks;
     private readonly MessageCoalescer _outgoing;
     private readonly bool _isShared;
+    private readonly FailoverGuard? _failovers;
+    private GracePeriod _reportedHolds;
     private volatile bool _needsNewVerdict;
     private int _requests;
     private int _messages;
@@ -95,6 +97,7 @@ public sealed class PeerLoop : IAsyncDisposable
         _electionTimeoutUs = options.ElectionTimeoutUs;
         StorageId = activated.Loaded.StorageId;
         _isShared = activated.IsShared;
+        _failovers = activated.Failovers;
         Database = database;
         Memory = options.Memory;
         DatabaseStart = activated.Loaded.DatabaseStart;
@@ -102,7 +105,10 @@ public sealed class PeerLoop : IAsyncDisposable
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence) { Clocks = activated.Clocks };
         SnapshotLoadLimiter.OfProcess.Release(Key);
         _storage = new PeerStorageWorker(
-            activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed);
+            activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed, _failovers)
+        {
+            IsOnlyPeer = () => IsAlone,
+        };
         _status = _replica.GetStatus();
         if (_status.Service is ServiceState.Stopped or ServiceState.Quarantined)
             PeerHostLogMessages.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
@@ -296,15 +302,22 @@ public sealed class PeerLoop : IAsyncDisposable
             case PeerLoopInput.EpochRead read:
                 _replica.EpochUnavailable(read.Asked);
                 break;
+            case PeerLoopInput.EpochReadOnOtherServer read:
+                _replica.EpochReadOnOtherServer(read.Asked, read.Stored);
+                break;
             case PeerLoopInput.SnapshotWritten snapshot:
                 _replica.SnapshotStored(snapshot.Epoch, snapshot.Id, snapshot.Size);
                 break;
             case PeerLoopInput.Reactivated reactivated:
-                _replica.Reactivated(reactivated.Loaded);
-                SnapshotLoadLimiter.OfProcess.Release(Key);
-                DatabaseStart = reactivated.Loaded.DatabaseStart;
-                if (IsAlone)
-                    _replica.Campaign();
+                Resume(reactivated);
+                break;
+            case PeerLoopInput.TimelineVerified verified:
+                _replica.TimelineVerified(verified.Epoch);
+                DatabaseStart = verified.DatabaseStart;
+                break;
+            case PeerLoopInput.TimelineRejected:
+                _needsNewVerdict = true;
+                _replica.Halt(ServiceState.Suspended, "The database has failed over, and might have lost the changes of another instance.");
                 break;
             case PeerLoopInput.DurabilityMarkerRecorded recorded:
                 // The first activation is excluded, because a new group has its own order of candidates.
@@ -329,8 +342,31 @@ public sealed class PeerLoop : IAsyncDisposable
         }
     }
 
+    private void Resume(PeerLoopInput.Reactivated reactivated)
+    {
+        _replica.Reactivated(reactivated.Loaded);
+        SnapshotLoadLimiter.OfProcess.Release(Key);
+        if (reactivated.IsTimelineUnverified)
+            _replica.AwaitTimelineVerification();
+        else
+            DatabaseStart = reactivated.Loaded.DatabaseStart;
+
+        if (IsAlone)
+            _replica.Campaign();
+    }
+
+    /// <summary>Lets the host remember this turn's TTLs before any caller can rely on them (safety rule 35).</summary>
+    private void ReportHolds(ReplicaEffects effects)
+    {
+        if (effects.Persist is null && _replica.LongestHolds == _reportedHolds)
+            return;
+        _reportedHolds = _replica.LongestHolds;
+        _failovers?.OnServing(_reportedHolds);
+    }
+
     private void Execute(ReplicaEffects effects)
     {
+        ReportHolds(effects);
         foreach (Envelope envelope in effects.Send)
             _outgoing.Send(envelope);
         _outgoing.EndTurn();

@@ -41,9 +41,18 @@ internal abstract record PeerLoopInput
 
     internal sealed record EpochRead(long Asked, bool Available, long? Stored) : PeerLoopInput;
 
+    /// <summary>An epoch from a database server whose timeline the peer has not verified.</summary>
+    internal sealed record EpochReadOnOtherServer(long Asked, long? Stored) : PeerLoopInput;
+
     internal sealed record SnapshotWritten(long Epoch, long Id, SnapshotSize? Size) : PeerLoopInput;
 
-    internal sealed record Reactivated(LoadedPeer Loaded) : PeerLoopInput;
+    /// <param name="IsTimelineUnverified">Whether the peer must wait for <see cref="TimelineVerified"/>.</param>
+    internal sealed record Reactivated(LoadedPeer Loaded, bool IsTimelineUnverified = false) : PeerLoopInput;
+
+    internal sealed record TimelineVerified(long Epoch, long DatabaseStart) : PeerLoopInput;
+
+    /// <summary>Another host has not checked a new timeline in time, so the peer needs a new verdict.</summary>
+    internal sealed record TimelineRejected : PeerLoopInput;
 
     internal sealed record DurabilityMarkerRecorded(StorageMark Mark) : PeerLoopInput;
 

@@ -19,14 +19,14 @@ namespace Coordinator.Peers;
 [RunsOnDedicatedThreads]
 internal sealed class PeerStorageWorker(
     PeerKey key, PeerDatabase database, IDurabilityMarker? marker, string owner, Action<PeerLoopInput> post, TimeProvider time,
-    ILogger log, Action<PeerWrite>? committed = null)
+    ILogger log, Action<PeerWrite>? committed = null, FailoverGuard? failovers = null)
     : IAsyncDisposable
 {
     private static readonly TimeSpan MinRetry = TimeSpan.FromMilliseconds(50);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly TimeProvider _time = SingleThreadTimeProvider.For(time);
-    private readonly RunningPeerVerifier _verifier = new(key, database, marker, time, log);
+    private readonly RunningPeerVerifier _verifier = new(key, database, marker, failovers, time, log);
     private volatile bool _hasEpochReadFailed;
     private Task _write = Task.CompletedTask;
     private Task _epochRead = Task.CompletedTask;
@@ -35,8 +35,12 @@ internal sealed class PeerStorageWorker(
     private Task _reactivation = Task.CompletedTask;
     private Task _cleaning = Task.CompletedTask;
     private Task _recording = Task.CompletedTask;
+    private Task _timelineCheck = Task.CompletedTask;
     private Task? _lateCopies;
     private bool _isVerifying;
+
+    /// <summary>Returns whether the peer's group has no other peer.</summary>
+    public Func<bool> IsOnlyPeer { get; init; } = () => false;
 
     private SnapshotPersister Snapshots => new(key, database, _time, log);
 
@@ -66,6 +70,7 @@ internal sealed class PeerStorageWorker(
         await _stopping.CancelInCallerContextAsync();
         await SingleThreadTaskCombinators.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
         await _epochFailure;
+        await _timelineCheck;
         await GuardAsync(_verifier.VerifyAsync());
         _stopping.Dispose();
     }
@@ -108,7 +113,7 @@ internal sealed class PeerStorageWorker(
         long begunAt = WriteLatencyMetrics.Now(WriteLatencyMetrics.MeasuresWrites);
         try
         {
-            _write = database.WriteAsync(write, outcome => WriteEnded(write, outcome, begunAt));
+            _write = database.WriteAsync(write, outcome => WriteEnded(write, outcome, begunAt), failovers);
         }
         catch (Exception broken)
         {
@@ -144,6 +149,8 @@ internal sealed class PeerStorageWorker(
         _hasEpochReadFailed = reading is null;
         if (reading is null)
             _epochFailure = StartAfter(Task.CompletedTask, ReportEpochFailureAsync, epoch);
+        else if (failovers?.Accepts(reading.ServerStart) == false)
+            post(new PeerLoopInput.EpochReadOnOtherServer(epoch, reading.EpochOf(key)));
         else
             post(new PeerLoopInput.EpochRead(epoch, Available: true, reading.EpochOf(key)));
     });
@@ -158,8 +165,10 @@ internal sealed class PeerStorageWorker(
     private void RequestVerification()
     {
         if (!Interlocked.Exchange(ref _isVerifying, true))
-            post(new PeerLoopInput.Call(_ => _recording = StartAfter(_recording, VerifyAsync, _stopping.Token)));
+            QueueVerification();
     }
+
+    private void QueueVerification() => post(new PeerLoopInput.Call(_ => _recording = StartAfter(_recording, VerifyAsync, _stopping.Token)));
 
     private async Task VerifyAsync(CancellationToken stopping)
     {
@@ -272,6 +281,11 @@ internal sealed class PeerStorageWorker(
             {
                 ActivationResult result = await database.ReactivateAsync(
                     key, request.Epoch, request.AcknowledgedWriteSeq, owner, _stopping.Token);
+                if (result is ActivationResult.Activated { Peer: var loaded } && failovers?.OnReactivated(loaded) == true)
+                {
+                    await ResumeOnNewTimelineAsync(loaded);
+                    return;
+                }
                 if (result is not ActivationResult.Unavailable { Reason: var reason })
                 {
                     post(Outcome(result));
@@ -284,6 +298,40 @@ internal sealed class PeerStorageWorker(
             {
                 return;
             }
+        }
+    }
+
+    /// <summary>
+    /// Resumes the peer when the other hosts have checked the new timeline (safety rule 35). Only a peer without other
+    /// peers serves keep-alives in the meantime.
+    /// </summary>
+    private async Task ResumeOnNewTimelineAsync(LoadedPeer loaded)
+    {
+        PeerHostLogMessages.Reactivated(log, key.ToString(), loaded.Epoch);
+        if (IsOnlyPeer())
+        {
+            post(new PeerLoopInput.Reactivated(loaded, IsTimelineUnverified: true));
+            _timelineCheck = StartAfter(_timelineCheck, VerifyTimelineAsync, new PeerLoopInput.TimelineVerified(loaded.Epoch, loaded.DatabaseStart));
+            return;
+        }
+
+        SnapshotLoadLimiter.OfProcess.Release(key);
+        await VerifyTimelineAsync(new PeerLoopInput.Reactivated(loaded));
+    }
+
+    /// <param name="resume">The input that lets the peer use the new timeline.</param>
+    private async Task VerifyTimelineAsync(PeerLoopInput resume)
+    {
+        try
+        {
+            bool isVerified = await failovers!.VerifyAsync(_stopping.Token);
+            post(isVerified ? resume : new PeerLoopInput.TimelineRejected());
+            if (isVerified)
+                QueueVerification();
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The peer or its silo is stopping.
         }
     }
 

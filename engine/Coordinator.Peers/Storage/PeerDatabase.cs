@@ -3,6 +3,7 @@ using System.ComponentModel;
 using Coordinator.Peers.Storage;
 using Coordinator.Peers.Threads;
 using Coordinator.Raft;
+using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 using Npgsql;
@@ -306,6 +307,14 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal Task<bool> IsUnusedRestoreAsync(PeerKey key, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => DatabaseCopyDetector.IsUnusedRestoreAsync(connection, key), cancellationToken);
 
+    /// <inheritdoc cref="LostActivationStore.ReadAsync"/>
+    internal Task<GracePeriod?> ReadLostActivationsAsync(Guid storageId, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => LostActivationStore.ReadAsync(connection, storageId), cancellationToken);
+
+    /// <inheritdoc cref="LostActivationStore.DeleteAsync"/>
+    internal Task DeleteLostActivationsAsync(IEnumerable<Guid> storageIds, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => LostActivationStore.DeleteAsync(connection, storageIds), cancellationToken);
+
     /// <summary>Takes over the peer from any previous activation (safety rule 2).</summary>
     public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>
         ActivateAsync(key, owner, reached: default, cancellationToken);
@@ -349,7 +358,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <param name="ended">
     /// Receives the outcome before the task completes, without the thread pool. It must neither block nor throw.
     /// </param>
-    internal Task WriteAsync(PeerWrite write, Action<WriteOutcome> ended) => _writer.WriteAsync(write, ended);
+    internal Task WriteAsync(PeerWrite write, Action<WriteOutcome> ended, FailoverGuard? failovers = null) => _writer.WriteAsync(write, ended, failovers);
 
     /// <inheritdoc cref="BatchingPeerWriter.RunBetweenWrites"/>
     internal T RunBetweenWrites<T>(Func<NpgsqlConnection, T> command) => _writer.RunBetweenWrites(command);

@@ -32,6 +32,9 @@ internal sealed class CommandProposer(
     /// <summary>The clocks that the host read after it loaded a recovered state (safety rule 34).</summary>
     public ReportClocks? Clocks { get; set; }
 
+    /// <summary>The longest TTLs and lock delays among the commands that this replica has accepted as the leader.</summary>
+    public LongestHoldTracker Holds { get; } = new();
+
     public bool IsEmpty => _commands.Count + _keepAlives.Count == 0 && peerChanges.IsEmpty && raises.IsEmpty;
 
     public void Add(CommandTicket ticket)
@@ -43,6 +46,8 @@ internal sealed class CommandProposer(
             responses.Complete(ticket, new CommandResult { Error = rejection.Code }, rejection.Message);
             return;
         }
+        if (replica.IsLeader)
+            Holds.Add(ticket.Command);
         ticket.DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs;
         if (_commands.Count == 0)
             ordered.BeginDelay();
@@ -116,6 +121,18 @@ internal sealed class CommandProposer(
         if (!_transferTo.IsNone)
             transfer.Request(_transferTo);
         _transferTo = PeerId.None;
+    }
+
+    /// <summary>
+    /// Proposes only the keep-alives of sessions, and leaves all commands queued. Their entry has no stamp, so it can
+    /// neither end nor grant anything (safety rule 35).
+    /// </summary>
+    public void ProposeOnlyKeepAlives()
+    {
+        if (!replica.IsLeader)
+            Reject();
+        else if (_keepAlives.Count > 0)
+            ProposeKeepAlives(renewed: [], shared: []);
     }
 
     /// <summary>

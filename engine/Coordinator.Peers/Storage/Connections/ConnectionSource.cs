@@ -70,6 +70,9 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         return batch;
     }
 
+    /// <summary>Returns the start time of the server that a connection first reached, or 0 if it is unknown.</summary>
+    public static long ServerStartOf(NpgsqlConnection connection) => OriginOf(connection)?.ServerStart ?? 0;
+
     public Task<NpgsqlConnection> OpenConnectionAsync(CancellationToken cancellationToken = default) => OpenAsync(blocks: false, cancellationToken);
 
     /// <summary>Opens a connection on the calling thread. A new connection of a durable profile blocks.</summary>
@@ -297,11 +300,12 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
             throw new NpgsqlException($"{host} no longer accepts writes. {server.WriteBlocker}.");
         // Otherwise, abandoned statements that wait for a lock would accumulate on the server.
         _needsCancelRequests = !_profile.IsDurable && !_profile.IsSingleUse && !server.DetectsDisconnect;
-        Origins.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), new Origin(Route.Observe(server), server.IsReadOnly, server.IsReadCommitted));
+        Origin origin = new(Route.Observe(server), server.StartedAt, server.IsReadOnly, server.IsReadCommitted);
+        Origins.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), origin);
         ConnectionPoolerErrorClassifier.Record(_connectionString, !server.IsDirect);
     }
 
-    private sealed record Origin(int Generation, bool IsReadOnly, bool IsReadCommitted);
+    private sealed record Origin(int Generation, long ServerStart, bool IsReadOnly, bool IsReadCommitted);
 
     private sealed record Pool(string? Host, string? User, NpgsqlDataSource Source);
 }

@@ -21,6 +21,12 @@ internal sealed class DatabaseRoute(string[] hosts)
     private volatile int _generation;
     private long? _serverStart;
 
+    /// <summary>Occurs when <see cref="Generation"/> increases. A handler must not block.</summary>
+    public event Action? ServerChanged;
+
+    /// <summary>Whether the latest connection passed through a pooler.</summary>
+    public bool IsPooled { get; private set; }
+
     public bool HasSeveralHosts => hosts.Length > 1;
 
     /// <summary>The host of a list that was last found to accept writes, or null.</summary>
@@ -72,8 +78,12 @@ internal sealed class DatabaseRoute(string[] hosts)
         lock (_gate)
         {
             WriteBlocker = server.WriteBlocker;
+            IsPooled = !server.IsDirect;
             if (!server.IsReadOnly && server.StartedAt != _serverStart)
+            {
                 (_serverStart, _generation) = (server.StartedAt, _generation + 1);
+                ServerChanged?.Invoke();
+            }
             return _generation;
         }
     }

@@ -35,6 +35,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
     private MultiPeerWriteStatement? _statement;
     private bool _isDisposed;
     private int _generation;
+    private long _serverStart;
 
     public BatchingPeerWriter(DatabaseConnectionPool connections, PeerDatabaseOptions options, PeerThreads threads, ILogger log)
     {
@@ -45,7 +46,8 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
         _waiting = new WorkQueue<PendingWrite>(threads, WriteWaiting);
     }
 
-    public Task<WriteOutcome> WriteAsync(PeerWrite write, Action<WriteOutcome>? ended)
+    /// <param name="failovers">Decides whether the write is allowed on the server that the connection reaches.</param>
+    public Task<WriteOutcome> WriteAsync(PeerWrite write, Action<WriteOutcome>? ended, FailoverGuard? failovers = null)
     {
         PeerWriteValidator.Validate(write);
         if (!_inFlight.TryAdd(write.Key, true))
@@ -53,7 +55,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             throw new InvalidOperationException($"Peer {write.Key} already has a write in flight (rule 3).");
         }
 
-        var pending = new PendingWrite(write, ended);
+        var pending = new PendingWrite(write, ended, failovers);
         if (!_waiting.TryAdd(pending))
         {
             Complete(pending, WriteOutcome.Failed);
@@ -134,7 +136,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
         List<PendingWrite> gathered = Gather();
         WriteOutcome[] outcomes;
         lock (_turn)
-            outcomes = Write([.. gathered.Select(p => p.Write)]);
+            outcomes = Write(gathered);
         for (int i = 0; i < gathered.Count; i++)
         {
             Complete(gathered[i], outcomes[i]);
@@ -174,8 +176,9 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
         pending.Complete(outcome);
     }
 
-    private WriteOutcome[] Write(IReadOnlyList<PeerWrite> writes)
+    private WriteOutcome[] Write(List<PendingWrite> pending)
     {
+        IReadOnlyList<PeerWrite> writes = [.. pending.Select(p => p.Write)];
         long startedAt = _connections.Time.GetTimestamp();
         try
         {
@@ -197,6 +200,13 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             if (_connections.Outage.ShouldLogFailure(_log, e, nameof(StorageLogMessages.WritesNotSent)))
                 StorageLogMessages.WritesNotSent(_log, writes.Count, e);
             return All(writes, WriteOutcome.Failed);
+        }
+
+        // The failure makes the peers reactivate, and verify the new server's timeline (safety rule 35).
+        foreach (PendingWrite write in pending)
+        {
+            if (write.Failovers?.Accepts(_serverStart) == false)
+                return All(writes, WriteOutcome.Failed);
         }
 
         TimeSpan allowance = AllowanceFor(writes);
@@ -233,7 +243,11 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             if (_statement is { } prepared && (generation != _generation || prepared.IsOutdated(writes, _connections)))
                 DropStatement();
             _generation = generation;
-            _statement ??= NpgsqlBlockingIoExtensions.Open(() => MultiPeerWriteStatement.PrepareAsync(_connections));
+            if (_statement is null)
+            {
+                _statement = NpgsqlBlockingIoExtensions.Open(() => MultiPeerWriteStatement.PrepareAsync(_connections));
+                _serverStart = ConnectionSource.ServerStartOf(_statement.Connection);
+            }
             _readOnlyCheck.RunIfDue(_statement.Connection, _connections.WriteTimeout);
         }
         catch
@@ -301,12 +315,14 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
         return outcomes;
     }
 
-    private sealed class PendingWrite(PeerWrite write, Action<WriteOutcome>? ended)
+    private sealed class PendingWrite(PeerWrite write, Action<WriteOutcome>? ended, FailoverGuard? failovers)
     {
         private readonly TaskCompletionSource<WriteOutcome> _outcome =
             new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public PeerWrite Write { get; } = write;
+
+        public FailoverGuard? Failovers => failovers;
 
         public Task<WriteOutcome> Outcome => _outcome.Task;
 

@@ -1,6 +1,7 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
+using Coordinator.Replica.Storage;
 
 namespace Coordinator.Peers;
 

@@ -11,11 +11,13 @@ namespace Coordinator.Peers.Storage;
 /// activation then does not mistake a switchover or <c>pg_repack</c> for a restore.
 /// </summary>
 /// <remarks>
-/// Invariant: only a peer that has passed its startup check verifies anything. The caller runs the asynchronous methods
-/// in sequence with its own marker writes.
+/// Invariants: only a peer that has passed its startup check verifies anything. A marker gets a new timeline only after
+/// the other hosts have checked it (safety rule 35). The caller runs the asynchronous methods in sequence with its own
+/// marker writes.
 /// </remarks>
 [RunsOnDedicatedThreads]
-internal sealed class RunningPeerVerifier(PeerKey key, PeerDatabase database, IDurabilityMarker? marker, TimeProvider time, ILogger log)
+internal sealed class RunningPeerVerifier(
+    PeerKey key, PeerDatabase database, IDurabilityMarker? marker, FailoverGuard? failovers, TimeProvider time, ILogger log)
 {
     /// <summary>How long an unresponsive database can delay the next marker write or the peer's shutdown.</summary>
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(3);
@@ -35,8 +37,13 @@ internal sealed class RunningPeerVerifier(PeerKey key, PeerDatabase database, ID
     public bool IsNew(DatabaseMoment identity) => _recorded is { } recorded && !identity.HasIdentityOf(recorded.Moment);
 
     /// <summary>Updates a replica's record, which has the identity from the start of its activation.</summary>
-    public StorageWitness WithVerifiedIdentity(StorageWitness record) =>
-        _recorded is { } recorded && recorded.Mark.Epoch == record.Mark.Epoch ? record with { Moment = recorded.Moment } : record;
+    public StorageWitness WithVerifiedIdentity(StorageWitness record)
+    {
+        if (_recorded is not { } recorded)
+            return record;
+        bool keepsIdentity = recorded.Mark.Epoch == record.Mark.Epoch || failovers?.Covers(record.Moment) == false;
+        return keepsIdentity ? record with { Moment = recorded.Moment } : record;
+    }
 
     /// <summary>Ends the verification after a rollback.</summary>
     /// <returns>Whether the peer had been running, and the database has a new timeline.</returns>
@@ -88,9 +95,29 @@ internal sealed class RunningPeerVerifier(PeerKey key, PeerDatabase database, ID
             return stored.StorageId == own.StorageId ? null : new PeerLoopInput.Halt(ServiceState.Stopped, "Another instance has replaced the stored data.");
         if (stored.StorageId != own.StorageId || !stored.Covers(own))
             return new PeerLoopInput.RolledBack(StorageWitness.Against(stored, own));
+        if (!await IsCheckedByOtherHostsAsync(found.Moment, cancellationToken))
+            return null;
         StorageWitness verified = recorded with { Moment = found.Moment };
         await marker!.WriteAsync(verified, cancellationToken);
         _recorded = verified;
         return null;
+    }
+
+    /// <summary>Waits briefly for the other hosts. The peer waits longer when it next needs the database.</summary>
+    private async Task<bool> IsCheckedByOtherHostsAsync(DatabaseMoment identity, CancellationToken cancellationToken)
+    {
+        if (failovers is null || failovers.Covers(identity))
+            return true;
+
+        using CancellationTokenSource timeout = new(ReadTimeout, SingleThreadTimeProvider.For(time));
+        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        try
+        {
+            return await failovers.VerifyAsync(either.Token) && failovers.Covers(identity);
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        {
+            return false;
+        }
     }
 }

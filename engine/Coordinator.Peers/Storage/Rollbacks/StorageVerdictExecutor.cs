@@ -3,6 +3,7 @@ using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Recovery;
 using Coordinator.Peers.Threads;
+using Coordinator.Replica.Failover;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -66,9 +67,10 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         switch (verdict.Action)
         {
             case StorageAction.Recover:
-                bool isUpgrade = options.Renews && evidence.Rollback is null && DataLossRecovery.MayBeUpgrade(loaded, check)
+                bool isUpgrade = options.Renews && evidence is { Rollback: null, LostActivations: null } && DataLossRecovery.MayBeUpgrade(loaded, check)
                     && await database.WasUpgradedAsync(cancellationToken);
-                await RecoverAsync(loaded, isUpgrade, isUpgrade ? "The server was upgraded with pg_upgrade." : Describe(verdict, evidence), cancellationToken);
+                string why = isUpgrade ? "The server was upgraded with pg_upgrade." : Describe(verdict, evidence);
+                await RecoverAsync(loaded, isUpgrade, why, evidence.LostActivations, cancellationToken);
                 return null;
             case StorageAction.Quarantine:
                 StorageWitness known = check.File ?? new(new StorageMark(storageId, 0, 0), default);
@@ -81,6 +83,8 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
             case StorageAction.Continue when evidence.IsTrusted:
                 // The old marker could contradict this activation, and its object has cached the deleted values.
                 await PeerActivator.ForgetAsync(key, storageId, options, log, cancellationToken);
+                if (evidence.LostActivations is not null)
+                    await database.DeleteLostActivationsAsync([storageId], cancellationToken);
                 reading = reading with { Marker = options.Of(key, storageId) };
                 _trusted = loaded;
                 break;
@@ -90,11 +94,13 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         // Every physical restore restarts PostgreSQL. A takeover without such a restart is not delayed by a jump.
         if (verdict.Action == StorageAction.Continue && options.IsShared && loaded.DatabaseStart != memory.ServedDatabaseStart)
             loaded = await LogIndexJump.ApplyAsync(loaded, database, cancellationToken);
+        FailoverGuard? failovers = verdict.Action == StorageAction.Quarantine ? null : await CountActivationAsync(loaded, cancellationToken);
         memory.Trust.End(loaded);
         return new ActivatedPeer(loaded, check, reading.Marker)
         {
             IsShared = options.IsShared,
             Clocks = clocks,
+            Failovers = failovers,
             Committed = write => memory.Remember(key, new StorageMark(storageId, write.Epoch, write.WriteSeq)),
         };
     }
@@ -102,6 +108,7 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
     private static string Describe(StorageVerdict verdict, PeerEvidence evidence) => verdict switch
     {
         { Cause: StorageChange.Rollback } => evidence.Rollback!,
+        { Cause: StorageChange.LostActivation } => "An instance has reported changes that the database lost in a failover or restore.",
         { Cause: StorageChange.Server } => "The database is on a different PostgreSQL server than before.",
         { Cause: StorageChange.Timeline } => "A standby was promoted, or a backup was restored.",
         { Action: StorageAction.Recover } => Copied,
@@ -118,7 +125,10 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         {
             IsTrusted = isReset || options.Memory!.Trust.Covers(loaded, options.Folder)
                 || (loaded.Snapshot.Pointer.Epoch == _trusted?.Epoch && loaded.Moment.HasIdentityOf(_trusted.Moment)),
+            LostActivations = options.Hosts is null ? null : await database.ReadLostActivationsAsync(loaded.StorageId, cancellationToken),
         };
+        if (evidence.LostActivations is not null)
+            return evidence;
         Lazy<CoordinationState> state = new(() => RaftLogReplayer.ReplayAll(loaded));
         // An earlier version can have run through a switchover without updating the row.
         if (evidence is { Change: StorageChange.Timeline, IsApplication: false, IsTrusted: false } && reading.Marker!.Findings.Identity != default
@@ -126,6 +136,15 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
             && state.Value.FeatureLevel < FeatureLevels.RecordedTimelines)
         {
             return evidence with { Change = StorageChange.None };
+        }
+        if (options.Hosts is { } hosts && evidence.AwaitsOtherHosts)
+        {
+            TimelineVerdict timeline = await hosts.VerifyAsync(
+                DatabaseTimeline.Of(reading.Marker!.Findings.Identity), options.LosslessFailovers, log, cancellationToken);
+            if (await WasLossReportedAsync(loaded, known: null, cancellationToken))
+                return null;
+            if (timeline.Action == TimelineAction.Recover)
+                return evidence with { HasUncheckedHost = true };
         }
         // The other peers rely on this record. After a restart, the file also no longer knows the last activation.
         if (evidence is { Change: StorageChange.Timeline or StorageChange.Copy, IsUnverified: false, IsApplication: false })
@@ -148,8 +167,17 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         static bool IsRecovery(PeerEvidence assumed) => StorageVerdictPolicy.Decide(assumed).Action == StorageAction.Recover;
     }
 
+    private async Task<FailoverGuard?> CountActivationAsync(LoadedPeer loaded, CancellationToken cancellationToken)
+    {
+        if (options.Hosts is not { } hosts)
+            return null;
+
+        HostActivation activation = await hosts.CountAsync(loaded, cancellationToken);
+        return new FailoverGuard(hosts, activation, TimelineVerification.Of(loaded), options.LosslessFailovers, log);
+    }
+
     /// <summary>Replaces the storage of all intact peers, unless another server changes one of them first.</summary>
-    private async Task RecoverAsync(LoadedPeer loaded, bool isUpgrade, string why, CancellationToken cancellationToken)
+    private async Task RecoverAsync(LoadedPeer loaded, bool isUpgrade, string why, GracePeriod? reported, CancellationToken cancellationToken)
     {
         List<LoadedPeer> peers = [loaded];
         foreach ((PeerKey key, StorageMark stored) in (await database.ReadPositionsAsync(loaded.Key.Group, cancellationToken)).Peers)
@@ -160,7 +188,7 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
             else if (result is not (null or ActivationResult.Corrupt))
                 return;
         }
-        var (renewed, holdBack) = DataLossRecovery.Create(peers, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken));
+        var (renewed, holdBack) = DataLossRecovery.Create(peers, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken), reported ?? default);
         await PeerActivator.PrepareAsync(renewed, database, options, cancellationToken);
         bool isRecovered = await database.RenewPeersAsync(loaded.Key, peers, renewed, cancellationToken);
         if (isRecovered)
@@ -172,7 +200,13 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
             if (isRecovered)
                 await _reader.Recoveries.RecordAsync(peer.Key, new StorageMark(peer.StorageId, peer.SnapshotIndex, 0), known: null, cancellationToken);
         }
-        if (!isRecovered && peers.Count == 1)
+        if (isRecovered && options.Hosts is not null)
+            await database.DeleteLostActivationsAsync(peers.Select(peer => peer.StorageId), cancellationToken);
+        if (!isRecovered && peers.Count == 1 && !await WasLossReportedAsync(loaded, reported, cancellationToken))
             throw new GroupStartException($"Store {loaded.Key} was taken over by another instance.");
     }
+
+    /// <summary>Returns whether a report has raised the epoch since the activation, which must be repeated.</summary>
+    private async Task<bool> WasLossReportedAsync(LoadedPeer loaded, GracePeriod? known, CancellationToken cancellationToken) =>
+        options.Hosts is not null && await database.ReadLostActivationsAsync(loaded.StorageId, cancellationToken) is { } reported && reported != known;
 }

@@ -15,6 +15,8 @@ internal sealed class StorageWritePositionCache
 
     public StorageTrust Trust { get; } = new();
 
+    public HostRegistry Hosts { get; } = new();
+
     /// <summary>The markers of the <see cref="RecoveryMarkerStore"/>.</summary>
     public ConcurrentDictionary<PeerKey, RecoveryMarker> Recoveries { get; } = [];
 

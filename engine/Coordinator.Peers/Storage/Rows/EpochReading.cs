@@ -7,6 +7,9 @@ namespace Coordinator.Grains.Storage;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record EpochReading(IReadOnlyDictionary<PeerKey, long> Epochs)
 {
+    /// <summary>The start time of the PostgreSQL process that returned the epochs.</summary>
+    internal long ServerStart { get; init; }
+
     /// <summary>Returns the peer's epoch, or <see langword="null"/> if the peer has no row.</summary>
     public long? EpochOf(PeerKey key) => Epochs.TryGetValue(key, out long epoch) ? epoch : null;
 }

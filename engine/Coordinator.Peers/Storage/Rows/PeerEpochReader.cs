@@ -18,7 +18,7 @@ internal sealed class PeerEpochReader : IAsyncDisposable
     // never mistaken for a primary that lacks the peer.
     private static readonly string Sql =
         $"""
-        SELECT *, current_setting('transaction_read_only')::boolean FROM (
+        SELECT *, current_setting('transaction_read_only')::boolean, {PostgresSessionConfigurator.ServerStart} FROM (
             SELECT w.group_id, w.peer_id, ({PeerRowLookup.Sql("p.epoch", "w.group_id", "w.peer_id")})
             FROM unnest($1::int[], $2::bigint[]) AS w (group_id, peer_id)
             UNION ALL SELECT group_id, peer_id, epoch FROM coordinator.peer WHERE cardinality($1::int[]) = 0) AS epochs
@@ -154,9 +154,11 @@ internal sealed class PeerEpochReader : IAsyncDisposable
         var epochs = new Dictionary<PeerKey, long>();
         using NpgsqlDataReader reader = command.ExecuteReader();
         bool primary = true;
+        long serverStart = 0;
         while (reader.Read())
         {
             primary &= !reader.GetBoolean(3);
+            serverStart = reader.GetInt64(4);
             if (!reader.IsDBNull(2))
                 epochs.Add(new PeerKey(reader.GetInt32(0), new PeerId(reader.GetInt64(1))), reader.GetInt64(2));
         }
@@ -167,7 +169,7 @@ internal sealed class PeerEpochReader : IAsyncDisposable
             return null;
         }
 
-        return new EpochReading(epochs);
+        return new EpochReading(epochs) { ServerStart = serverStart };
     }
 
     private void Drop()

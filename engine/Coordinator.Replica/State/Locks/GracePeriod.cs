@@ -16,6 +16,11 @@ internal readonly record struct GracePeriod(long LocksUs, long LeasesUs)
     // only from a minimum hold time, and in that case the holder has already stopped using the resource.
     private static readonly long MaxLockDelayUs = Limits.LockDelayMax.Ticks / TimeSpan.TicksPerMicrosecond;
 
+    /// <summary>
+    /// The shortest period after data loss. A lost session or lease can have had a longer TTL than any that remains.
+    /// </summary>
+    public static GracePeriod Minimum => ForAll(60_000_000);
+
     public long LongestUs => Math.Max(LocksUs, LeasesUs);
 
     public static GracePeriod ForAll(long durationUs) => new(durationUs, durationUs);
@@ -46,13 +51,10 @@ internal readonly record struct GracePeriod(long LocksUs, long LeasesUs)
     /// <summary>Returns the period that outlasts any grant with the TTLs and lock delays of the commands.</summary>
     public static GracePeriod Covering(IEnumerable<Command> commands)
     {
-        GracePeriod ttl = default, delay = default;
+        LongestHoldTracker holds = new();
         foreach (Command command in commands)
-        {
-            ttl = ttl.AtLeast(new(command.CreateSession?.TtlUs ?? 0, command.AcquireLease?.TtlUs ?? 0));
-            delay = delay.AtLeast(new(command.AcquireLock?.LockDelayUs ?? 0, command.AcquireLease?.LockDelayUs ?? 0));
-        }
-        return ttl.Plus(delay);
+            holds.Add(command);
+        return holds.Period;
     }
 
     /// <inheritdoc cref="Covering(IEnumerable{Command})"/>
@@ -65,7 +67,10 @@ internal readonly record struct GracePeriod(long LocksUs, long LeasesUs)
 
     public GracePeriod AtLeast(GracePeriod other) => new(Math.Max(LocksUs, other.LocksUs), Math.Max(LeasesUs, other.LeasesUs));
 
-    private static GracePeriod For(HoldingKind kind, long durationUs) => kind == HoldingKind.Lease ? new(0, durationUs) : new(durationUs, 0);
+    public GracePeriod Plus(GracePeriod other) => new(LocksUs + other.LocksUs, LeasesUs + other.LeasesUs);
 
-    private GracePeriod Plus(GracePeriod other) => new(LocksUs + other.LocksUs, LeasesUs + other.LeasesUs);
+    /// <summary>Returns the rest of this period after some time. A negative time counts as none.</summary>
+    public GracePeriod After(TimeSpan elapsed) => Plus(ForAll(-Math.Max(0, (long)elapsed.TotalMicroseconds))).AtLeast(default);
+
+    private static GracePeriod For(HoldingKind kind, long durationUs) => kind == HoldingKind.Lease ? new(0, durationUs) : new(durationUs, 0);
 }

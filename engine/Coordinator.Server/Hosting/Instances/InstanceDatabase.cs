@@ -13,6 +13,9 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
     private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan MaxBorrowWait = TimeSpan.FromSeconds(1);
 
+    /// <summary>The profile of a blocking caller, which must not wait long for a database server that is gone.</summary>
+    private static readonly ConnectionProfile TemporaryProfile = ConnectionProfile.Heartbeats with { ConnectSeconds = 3 };
+
     /// <summary>The instance's single connection to the Orleans tables, or null if no silo is running.</summary>
     public ConnectionSource? Tables { get; set; }
 
@@ -22,7 +25,7 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
     /// <summary>Receives the hints that an invitation from <c>coordctl</c> is waiting.</summary>
     public CoordctlConnectRequestSignal Invitations { get; } = new();
 
-    private DatabaseRoute Route => DatabaseRoute.Of(DataSourceFactory.Parse(ConnectionString));
+    public DatabaseRoute Route => DatabaseRoute.Of(DataSourceFactory.Parse(ConnectionString));
 
     /// <summary>
     /// Creates an <see cref="InstanceDatabase"/> from the connection string or data source in the options.
@@ -73,9 +76,15 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
     {
         if (Messages is { } messages)
             return messages.UseAsync(connection => Task.FromResult(command(connection)), CancellationToken.None).GetAwaiter().GetResult();
+        return UseTables(command, timeout);
+    }
+
+    /// <summary>Like <see cref="Use"/>, but never uses <see cref="Messages"/>.</summary>
+    public T UseTables<T>(Func<NpgsqlConnection, T> command, TimeSpan timeout)
+    {
         // A second connection is the last resort, because it could take the slot that the next primary needs.
         NpgsqlConnection? shared = TryBorrowTables();
-        using ConnectionSource? temporary = shared is null ? OpenTables() : null;
+        using ConnectionSource? temporary = shared is null ? new(ConnectionString, Login, TemporaryProfile) : null;
         NpgsqlConnection connection = shared ?? temporary!.OpenConnection();
         try
         {

@@ -63,6 +63,17 @@ public sealed class InstanceOptions
     /// </value>
     public bool AllowFsyncOff { get; set; }
 
+    /// <summary>Gets or sets a value indicating whether the database's failovers never lose a commit.</summary>
+    /// <remarks>
+    /// By default, all locks end if an instance does not reach the new database server within 15 seconds of a failover.
+    /// Enable this option only if every promoted standby was synchronous. Otherwise, a lock can have two holders.
+    /// </remarks>
+    /// <value>
+    /// The default is the configuration value <c>Coordinator:LosslessFailovers</c>, or <see langword="false"/> if that
+    /// is not set.
+    /// </value>
+    public bool LosslessFailovers { get; set; }
+
     /// <summary>
     /// Gets or sets the IP address at which other instances reach this instance. It can be the address of a router that
     /// forwards to this instance.

@@ -23,6 +23,7 @@ internal sealed class InstanceSiloRunner(
     private readonly QuietLoggerFactory _quiet = new(loggers, lifecycle.IsResettable);
     private readonly ExceptionSafeLogger _log = new(loggers.CreateLogger(InstanceLogMessages.Category));
     private readonly TimeSpan _heartbeatTimeout = FailoverTimeouts.OfInstance(sessionTtl);
+    private readonly StorageWritePositionCache _memory = new();
 
     // The silo of the previous mode stops in the background, because Orleans can wait for instances that have left.
     private Task _siloStopped = Task.CompletedTask;
@@ -85,6 +86,7 @@ internal sealed class InstanceSiloRunner(
 
         // The watch also covers the shutdown, which would otherwise wait for a database that was just emptied.
         Task watching = WatchAsync();
+        HostRecordRenewer record = new(_memory.Hosts, new InstanceHostConnection(database), _log);
         try
         {
             await Guard.RepairAsync(_tables, stopping);
@@ -99,6 +101,7 @@ internal sealed class InstanceSiloRunner(
         }
         finally
         {
+            await record.StopAsync(isLeaving: stopping.IsCancellationRequested && !lost.IsCancellationRequested);
             await ended.CancelAsync();
             await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -174,7 +177,9 @@ internal sealed class InstanceSiloRunner(
             Folder = InstanceFolderResolver.MarkersIn(folder),
             TrustStorage = options.TrustStorage,
             AcceptsReset = lifecycle.IsResettable,
-            Memory = new StorageWritePositionCache(),
+            LosslessFailovers = options.LosslessFailovers,
+            Memory = _memory,
+            Hosts = _memory.Hosts,
         },
         // All peers would share one database, so more peers would multiply the writes without tolerating more failures.
         Peers = 1,

@@ -4,6 +4,7 @@ using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
+using Coordinator.Replica.Storage;
 using Coordinator.Server.Orleans;
 using Npgsql;
 

@@ -20,6 +20,12 @@ public sealed record WitnessOptions
     /// </summary>
     public bool TrustStorage { get; init; }
 
+    /// <summary>Whether the operator has declared that failovers never lose commits (safety rule 35).</summary>
+    internal bool LosslessFailovers { get; init; }
+
+    /// <summary>The registry of this process, or null if no other process takes over peers in the same database.</summary>
+    internal HostRegistry? Hosts { get; init; }
+
     /// <summary>
     /// Whether an emptied or recreated database becomes a new cluster. Unlike <see cref="TrustStorage"/>, this option
     /// does not skip the check for a rollback of an existing cluster.

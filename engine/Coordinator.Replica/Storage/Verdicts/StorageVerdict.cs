@@ -1,4 +1,4 @@
-namespace Coordinator.Peers.Storage;
+namespace Coordinator.Replica.Storage;
 
 /// <summary>The action that a host takes on its database, and the change that caused it.</summary>
 internal readonly record struct StorageVerdict(StorageAction Action, StorageChange Cause = StorageChange.None);
@@ -36,9 +36,12 @@ internal enum StorageChange
     /// <summary>A standby was promoted, or a backup was restored to a point in time.</summary>
     Timeline,
 
+    /// <summary>A host has reported that a new timeline lacks one of its activations.</summary>
+    LostActivation,
+
     /// <summary>The same rows are on another server, as after <c>pg_upgrade</c>, or no server was recorded.</summary>
     Server,
 
-    /// <summary>The rows have another origin (<see cref="DatabaseCopyDetector"/>).</summary>
+    /// <summary>The rows have another origin (<c>DatabaseCopyDetector</c>).</summary>
     Copy,
 }

@@ -1,4 +1,6 @@
-namespace Coordinator.Peers.Storage;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Replica.Storage;
 
 /// <summary>The evidence on whether a starting peer's database still contains everything that the peer wrote.</summary>
 internal sealed record PeerEvidence
@@ -9,7 +11,7 @@ internal sealed record PeerEvidence
     /// <summary>Whether the host is an application instance, which cannot wait for an operator.</summary>
     public bool IsApplication { get; init; }
 
-    /// <summary>Whether <see cref="StorageTrust"/> or a development reset covers the stored state.</summary>
+    /// <summary>Whether <c>StorageTrust</c> or a development reset covers the stored state.</summary>
     public bool IsTrusted { get; init; }
 
     /// <summary>How the database's identity has changed since the peer last verified it.</summary>
@@ -17,6 +19,12 @@ internal sealed record PeerEvidence
 
     /// <summary>The description of a rollback that a marker or the process proves, if any.</summary>
     public string? Rollback { get; init; }
+
+    /// <summary>The period that outlasts the holders of the activations that hosts have reported as lost, if any.</summary>
+    public GracePeriod? LostActivations { get; init; }
+
+    /// <summary>Whether a host that could have taken the peer over has not checked the new timeline in time.</summary>
+    public bool HasUncheckedHost { get; init; }
 
     /// <summary>Whether a marker file or the process knows the peer's last activation.</summary>
     public bool HasCurrentMarker { get; init; }
@@ -26,6 +34,9 @@ internal sealed record PeerEvidence
 
     /// <summary>Whether at least half of the voters in a shared database are missing or unverified.</summary>
     public bool IsMajorityUnverified { get; init; }
+
+    /// <summary>Whether the verdict depends on <see cref="HasUncheckedHost"/>. An application recovers anyway.</summary>
+    public bool AwaitsOtherHosts => this is { Change: StorageChange.Timeline, IsApplication: false, IsTrusted: false, LostActivations: null };
 
     /// <summary>Whether the database has a new timeline or origin, and nothing shows that it lost no write.</summary>
     public bool IsUnverified => Change is StorageChange.Timeline or StorageChange.Copy && (Rollback is not null || !HasCurrentMarker);

@@ -1,4 +1,4 @@
-namespace Coordinator.Peers.Storage;
+namespace Coordinator.Replica.Storage;
 
 /// <summary>
 /// Decides for every host whether a database is the one that the host left (safety rules 1 and 4). The detectors only
@@ -20,6 +20,10 @@ internal static class StorageVerdictPolicy
     public static StorageVerdict Decide(PeerEvidence evidence) => evidence switch
     {
         { IsTrusted: true } => new(StorageAction.Continue),
+
+        // The peer's own marker cannot show an activation on another host (safety rule 35).
+        { LostActivations: not null } => new(StorageAction.Recover, StorageChange.LostActivation),
+        { HasUncheckedHost: true } => new(StorageAction.Recover, StorageChange.Timeline),
 
         // An application does not rely on a current marker, because a file can lag by a second. An instance that fails
         // together with its database server would otherwise miss the loss of that second.

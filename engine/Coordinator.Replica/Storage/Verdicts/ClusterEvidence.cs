@@ -1,4 +1,4 @@
-namespace Coordinator.Peers.Storage;
+namespace Coordinator.Replica.Storage;
 
 /// <summary>The evidence on whether a host's databases contain the cluster that the host last served.</summary>
 internal sealed record ClusterEvidence
@@ -18,6 +18,6 @@ internal sealed record ClusterEvidence
     /// <summary>Whether an operator restored the cluster from snapshot files, or is about to.</summary>
     public bool IsRestore { get; init; }
 
-    /// <inheritdoc cref="Grains.WitnessOptions.AcceptsAnyCluster"/>
+    /// <summary>Whether the database is allowed to contain another cluster than before, or none.</summary>
     public bool AcceptsAnyCluster { get; init; }
 }

@@ -1,0 +1,118 @@
+using System.Globalization;
+using System.Text;
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.Failover;
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>Reads and writes the <see cref="HostRecord"/> rows (safety rule 35).</summary>
+/// <remarks>
+/// The records are rows of <c>grain_state</c>, because a new table would prevent <c>pg_restore --clean</c> of an
+/// earlier dump. Invariant: an update takes effect only on the server that returned its reading.
+/// </remarks>
+internal static class HostRecordTable
+{
+    public const string Table = $"{DurabilityMarkerSchema.Schema}.grain_state";
+
+    private const string IsRecord = "service = 'coordinator.host'";
+
+    /// <param name="previous">The previous reading, whose timeline still applies if the server is the same.</param>
+    /// <exception cref="DatabaseRefusedException">The server is read-only, so its records can be outdated.</exception>
+    public static async Task<HostReading> ReadAsync(NpgsqlConnection connection, HostReading? previous)
+    {
+        HostReading reading = await ReadRecordsAsync(connection);
+        if (reading.ServerStart == previous?.ServerStart)
+            return reading with { Timeline = previous.Timeline };
+
+        DatabaseTimeline timeline = DatabaseTimeline.Of(await WalPositionReader.ReadMomentAsync(connection));
+        // A pooler can run each statement on another server.
+        if (await PostgresSessionConfigurator.ReadServerStartAsync(connection) != reading.ServerStart)
+            throw ServerChanged();
+        return reading with { Timeline = timeline };
+    }
+
+    /// <summary>Writes the records of an update in one statement.</summary>
+    /// <exception cref="NpgsqlException">The write failed, or the connection has reached another server.</exception>
+    public static async Task<bool> WriteAsync(NpgsqlConnection connection, HostUpdate update, long serverStart)
+    {
+        // A record that its host has renewed since the reading has another version, and stays unchanged.
+        await using NpgsqlBatch write = connection.CreateWrite(
+            $"""
+            WITH own AS (
+                INSERT INTO {Table} (service, grain_type, key0, key1, key_text, version, payload)
+                SELECT 'coordinator.host', '', 0, 0, $2, $3, convert_to($4, 'UTF8') WHERE {PostgresSessionConfigurator.ServerStart} = $1
+                ON CONFLICT (service, grain_type, key0, key1, key_text) DO UPDATE SET version = excluded.version, payload = excluded.payload
+                RETURNING true),
+            others AS (
+                SELECT stored.ctid AS location, changed.payload
+                FROM {Table} stored JOIN unnest($5, $6, $7) AS changed (key_text, version, payload) USING (key_text, version)
+                WHERE {IsRecord} AND EXISTS (SELECT FROM own) FOR UPDATE OF stored SKIP LOCKED),
+            overdue AS (
+                UPDATE {Table} stored SET payload = convert_to(others.payload, 'UTF8')
+                FROM others WHERE stored.ctid = others.location AND others.payload <> ''),
+            obsolete AS (DELETE FROM {Table} stored USING others WHERE stored.ctid = others.location AND others.payload = '')
+            SELECT EXISTS (SELECT FROM own)
+            """);
+        (HostRecord Record, string Payload)[] others =
+        [
+            .. update.Obsolete.Select(record => (Record: record, Payload: ""))
+                .Concat(update.Overdue.Select(record => (Record: record, Payload: Format(record)))).DistinctBy(change => change.Record.Id),
+        ];
+        write.Add(serverStart).Add(update.Own.Id.ToString()).Add((int)update.Own.Version).Add(Format(update.Own))
+            .Add(Array.ConvertAll(others, change => change.Record.Id.ToString()))
+            .Add(Array.ConvertAll(others, change => (int)change.Record.Version))
+            .Add(Array.ConvertAll(others, change => change.Payload));
+        return await write.ExecuteScalarAsync() is true ? true : throw ServerChanged();
+    }
+
+    private static async Task<HostReading> ReadRecordsAsync(NpgsqlConnection connection)
+    {
+        await using NpgsqlCommand read = new(
+            $"""
+            SELECT current_setting('transaction_read_only')::boolean, {PostgresSessionConfigurator.ServerStart},
+                (extract(epoch FROM now()) * 1000)::bigint, key_text, version, payload
+            FROM (SELECT) AS one LEFT JOIN {Table} ON {IsRecord}
+            """,
+            connection);
+        await using NpgsqlDataReader row = await read.ExecuteReaderAsync();
+        await row.ReadAsync();
+        if (row.GetBoolean(0))
+            throw new DatabaseRefusedException("The database is read-only.");
+
+        List<HostRecord> records = [];
+        HostReading reading = new(Timeline: default, row.GetInt64(1), TimeSpan.FromMilliseconds(row.GetInt64(2)), records);
+        do
+        {
+            if (!row.IsDBNull(5) && Parse(row.GetString(3), row.GetInt32(4), row.GetFieldValue<byte[]>(5)) is { } record)
+                records.Add(record);
+        }
+        while (await row.ReadAsync());
+        return reading;
+    }
+
+    private static NpgsqlException ServerChanged() => new("The database has moved to another server.");
+
+    private static string Format(HostRecord record) => string.Create(
+        CultureInfo.InvariantCulture,
+        $"{(int)record.State} {record.Timeline.System} {record.Timeline.Number} {(long)record.RenewedAt.TotalMilliseconds} {record.Count} {record.Name}");
+
+    /// <returns>The record, or null if the row is not one. Its host replaces such a row at the next renewal.</returns>
+    private static HostRecord? Parse(string key, int version, byte[] payload)
+    {
+        const int NumberCount = 5;
+        string[] fields = Encoding.UTF8.GetString(payload).Split(' ', NumberCount + 1);
+        if (fields.Length <= NumberCount || !Guid.TryParse(key, out Guid id))
+            return null;
+
+        long[] numbers = new long[NumberCount];
+        for (int i = 0; i < NumberCount; i++)
+        {
+            if (!long.TryParse(fields[i], CultureInfo.InvariantCulture, out numbers[i]))
+                return null;
+        }
+
+        return new HostRecord(
+            id, fields[^1], (HostState)numbers[0], new DatabaseTimeline(numbers[1], numbers[2]), version, TimeSpan.FromMilliseconds(numbers[3]), numbers[4]);
+    }
+}
