@@ -190,6 +190,15 @@ internal enum CoverageEvent
     OrderedReleaseLost,
     CommandAwaitedRelease,
 
+    // Failovers between zones, which are simulated only in a separate range of seeds
+    FailoverLostCommits,
+    TimelineVerified,
+    TimelineRejected,
+    LostActivationReported,
+    RecoveredFromDataLoss,
+    ExemptedForLongerTtl,
+    ExemptedForUnknownHost,
+
     // End of the run
     Healed,
     Converged,

@@ -7,6 +7,7 @@ using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Registers;
 using Coordinator.Simulation.Rollouts;
 using Coordinator.Simulation.Takeovers;
+using Coordinator.Simulation.Zones;
 
 namespace Coordinator.Simulation.Running;
 
@@ -45,7 +46,8 @@ internal static class PlantedBugDetectionChecker
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
-        ulong first = bug.Seed >= TakeoverSimulation.FirstSeed ? TakeoverSimulation.FirstSeed
+        ulong first = bug.Seed >= ZoneSimulation.FirstSeed ? ZoneSimulation.FirstSeed
+            : bug.Seed >= TakeoverSimulation.FirstSeed ? TakeoverSimulation.FirstSeed
             : bug.Seed >= InstanceSimulation.FirstSeed ? InstanceSimulation.FirstSeed
             : bug.Seed >= PaxosRegisterSimulation.FirstSeed ? PaxosRegisterSimulation.FirstSeed
             : bug.Seed >= FailoverSimulation.FirstSeed ? FailoverSimulation.FirstSeed

@@ -7,6 +7,7 @@ using Coordinator.Simulation.Faults;
 using Coordinator.Simulation.Instances;
 using Coordinator.Simulation.Registers;
 using Coordinator.Simulation.Takeovers;
+using Coordinator.Simulation.Zones;
 
 namespace Coordinator.Simulation.Running;
 
@@ -44,9 +45,13 @@ internal static class SimulationRun
                     new FailoverSimulation(seed, events, trace).Run();
                 return new RunResult(new CoverageCounter(), events.NowUs, Peers: 0, events.Executed, trace.Hash, trace.Lines);
             }
-            SimulatedWorld world = seed >= TakeoverSimulation.FirstSeed ? new TakeoverSimulation(seed, bug, events, trace).Run()
-                : seed >= InstanceSimulation.FirstSeed ? new InstanceSimulation(seed, bug, events, trace).Run()
-                : Run(seed, bug, reduction ?? RetainedFaultsAndClients.None, events, trace);
+            SimulatedWorld world = seed switch
+            {
+                >= ZoneSimulation.FirstSeed => new ZoneSimulation(seed, bug, events, trace).Run(),
+                >= TakeoverSimulation.FirstSeed => new TakeoverSimulation(seed, bug, events, trace).Run(),
+                >= InstanceSimulation.FirstSeed => new InstanceSimulation(seed, bug, events, trace).Run(),
+                _ => Run(seed, bug, reduction ?? RetainedFaultsAndClients.None, events, trace),
+            };
             return new RunResult(world.Coverage, events.NowUs, world.Scenario.Peers, events.Executed, trace.Hash, trace.Lines);
         }
         catch (InvariantViolationException violation)
