@@ -61,7 +61,9 @@ internal sealed class DurabilityMarkerStores
     /// <summary>The connections to the shared database, or null if each peer has its own database.</summary>
     public DatabaseConnectionPool? Connections => _table?.Connections;
 
-    /// <summary>Starts renewing the record that the other silos of a shared database wait for (safety rule 35).</summary>
+    /// <summary>
+    /// Starts renewing the record that the other silos of a shared database wait for (safety rule 35).
+    /// </summary>
     public void RegisterHost()
     {
         if (_ownHosts is not null)

@@ -51,7 +51,9 @@ public sealed class LostTakeoverTests(PostgresServer server) : InApplicationTest
         CoordinatorException rejection = await Assert.ThrowsAsync<CoordinatorException>(
             () => Of(former.Host).Leases.TryAcquireAsync("orders", "former", LongTtl));
         Assert.Equal(ErrorCode.GrantsHeldBack, rejection.Code);
-        await UntilAsync(() => LeasesWaitUntil(former, successor) > DateTimeOffset.UtcNow + (LongTtl / 2), () => "leases wait for the lost lease");
+        await UntilAsync(
+            async () => (await Of(former.Host).Cluster.DescribeAsync()).LeasesHeldBackUntil > DateTimeOffset.UtcNow + (LongTtl / 2),
+            () => "leases wait for the lost lease");
         await StopAsync(successor.Host);
         await StopAsync(former.Host);
     }
@@ -83,9 +85,6 @@ public sealed class LostTakeoverTests(PostgresServer server) : InApplicationTest
         await StopAsync(other.Host);
         await StopAsync(primary.Host);
     }
-
-    private static DateTimeOffset LeasesWaitUntil(params Instance[] instances) => DateTimeOffset.FromUnixTimeMilliseconds(
-        instances.Max(instance => instance.Host.GetRunningHost()?.Groups[0].Leader()?.Status.LeasesHeldBackUntilMs ?? 0));
 
     private Task<bool> IsCountedAsync(int times) => IsTrueAsync(
         $"""

@@ -48,7 +48,9 @@ public sealed class ReplicaMachine
     private ulong _activationCount;
     private long _tickedUs;
 
-    /// <summary>Whether the database has a new timeline that the other hosts have not checked (safety rule 35).</summary>
+    /// <summary>
+    /// Whether the database has a new timeline that the other hosts have not checked (safety rule 35).
+    /// </summary>
     private bool _isTimelineUnverified;
 
     /// <summary>Creates a replica from a peer's stored state.</summary>

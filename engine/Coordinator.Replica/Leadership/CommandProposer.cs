@@ -32,7 +32,9 @@ internal sealed class CommandProposer(
     /// <summary>The clocks that the host read after it loaded a recovered state (safety rule 34).</summary>
     public ReportClocks? Clocks { get; set; }
 
-    /// <summary>The longest TTLs and lock delays among the commands that this replica has accepted as the leader.</summary>
+    /// <summary>
+    /// The longest TTLs and lock delays among the commands that this replica has accepted as the leader.
+    /// </summary>
     public LongestHoldTracker Holds { get; } = new();
 
     public bool IsEmpty => _commands.Count + _keepAlives.Count == 0 && peerChanges.IsEmpty && raises.IsEmpty;

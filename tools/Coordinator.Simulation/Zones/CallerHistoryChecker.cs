@@ -5,7 +5,9 @@ namespace Coordinator.Simulation.Zones;
 /// <param name="Exempted">The number of covered violations, by the name of the exemption.</param>
 public sealed record CallerHistoryReport(IReadOnlyList<CallerHistoryViolation> Violations, IReadOnlyDictionary<string, int> Exempted);
 
-/// <summary>Checks the guarantees of exclusive grants and writes. The simulator and the failure matrix share it.</summary>
+/// <summary>
+/// Checks the guarantees of exclusive grants and writes. The simulator and the failure matrix share it.
+/// </summary>
 public static class CallerHistoryChecker
 {
     /// <param name="exemptions">The exceptions to allow, such as <see cref="CallerHistoryExemption.All"/>.</param>
@@ -28,7 +30,8 @@ public static class CallerHistoryChecker
 
     private static IEnumerable<CallerHistoryViolation> FindViolations(CallerHistory history)
     {
-        IEnumerable<ObservedGrant[]> byName = history.Grants.OrderBy(grant => grant.GrantedUs).GroupBy(grant => (grant.Kind, grant.Name), (_, all) => all.ToArray());
+        IEnumerable<ObservedGrant[]> byName = history.Grants.OrderBy(grant => grant.GrantedUs)
+            .GroupBy(grant => (grant.Kind, grant.Name), (_, all) => all.ToArray());
         return byName.SelectMany(grants => FindOverlaps(grants).Concat(FindRepeatedRuns(grants)).Concat(FindFallingTokens(grants)))
             .Concat(FindRepeatedLeaseIds(history))
             .Concat(FindFallingRevisions(history));
@@ -72,7 +75,9 @@ public static class CallerHistoryChecker
         [.. history.Writes.Select(write => new Numbered(write.Revision, write.RequestedUs, write.ConfirmedUs, write))],
         CallerHistoryViolation.RevisionsIncrease);
 
-    /// <summary>Finds each number that repeats another, or is below one that was confirmed before its request.</summary>
+    /// <summary>
+    /// Finds each number that repeats another, or is below one that was confirmed before its request.
+    /// </summary>
     private static IEnumerable<CallerHistoryViolation> FindFalls(Numbered[] all, string invariant)
     {
         Queue<Numbered> byConfirmation = new(all.OrderBy(one => one.ConfirmedUs));

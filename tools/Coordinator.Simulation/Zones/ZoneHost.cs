@@ -7,7 +7,9 @@ using Coordinator.Simulation.Rollouts;
 
 namespace Coordinator.Simulation.Zones;
 
-/// <summary>A process that renews its host record, and takes over the peer when the primary's heartbeats stop.</summary>
+/// <summary>
+/// A process that renews its host record, and takes over the peer when the primary's heartbeats stop.
+/// </summary>
 internal sealed class ZoneHost
 {
     private const long Second = 1_000_000;

@@ -8,7 +8,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Simulation.Zones;
 
-/// <summary>Runs the production replica on a host, and performs its database operations as a peer's loop does.</summary>
+/// <summary>
+/// Runs the production replica on a host, and performs its database operations as a peer's loop does.
+/// </summary>
 internal sealed class ZonePeer
 {
     private const long RetryDelayUs = 100_000;

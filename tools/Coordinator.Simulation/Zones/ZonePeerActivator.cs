@@ -11,7 +11,9 @@ namespace Coordinator.Simulation.Zones;
 /// <summary>Takes over the single peer, and carries out the production verdict on its storage.</summary>
 internal sealed class ZonePeerActivator(ZoneTopology zones, ZoneHost host, Prng random)
 {
-    /// <returns>The peer and its counted activation, or null if the attempt has failed or has recovered the group.</returns>
+    /// <returns>
+    /// The peer and its counted activation, or null if the attempt has failed or has recovered the group.
+    /// </returns>
     public async Task<(LoadedPeer Loaded, HostActivation Activation)?> TryActivateAsync(long activationId)
     {
         if (await host.ConnectAsync() is not { } database)

@@ -79,7 +79,9 @@ internal sealed class ZoneSimulation
         return _world;
     }
 
-    /// <summary>Draws a fault. Half of them concern the zones and the database, whose combinations matter most.</summary>
+    /// <summary>
+    /// Draws a fault. Half of them concern the zones and the database, whose combinations matter most.
+    /// </summary>
     private Fault DrawFault() =>
         _random.Chance(0.5) ? _random.Pick([Fault.ZonesAreCut, Fault.LinksReturn, Fault.DatabaseFailsOver]) : _random.Pick(Enum.GetValues<Fault>());
 
@@ -140,7 +142,9 @@ internal sealed class ZoneSimulation
         _zones.Hosts.ForEach(host => host.IsCutOff = false);
     }
 
-    /// <summary>Fails over without a loss while all hosts run. A recovery would move the revisions up to the clock.</summary>
+    /// <summary>
+    /// Fails over without a loss while all hosts run. A recovery would move the revisions up to the clock.
+    /// </summary>
     private void RequireCheapSwitchover()
     {
         const string Invariant = "a lossless failover needs no recovery";
@@ -159,7 +163,9 @@ internal sealed class ZoneSimulation
         bool HasGrant(GrantKind kind) => History.Grants.Any(grant => grant.Kind == kind && grant.RequestedUs > healedUs);
 
         bool resumes = PassUntil(MaxHealingUs, () => Array.TrueForAll(Enum.GetValues<GrantKind>(), HasGrant) && History.Writes[^1].RequestedUs > healedUs);
-        Require(resumes, "service resumes", $"after all failures ended, there was no new {string.Join(", ", Enum.GetValues<GrantKind>().Where(kind => !HasGrant(kind)))}");
+        string missing = string.Join(", ", Enum.GetValues<GrantKind>().Where(kind => !HasGrant(kind)));
+        Require(resumes, "service resumes", $"after all failures ended, there was no new write or no new grant of these kinds: {missing}");
+
         // A paused host reports a loss only when it resumes.
         Pass(45 * Second);
     }

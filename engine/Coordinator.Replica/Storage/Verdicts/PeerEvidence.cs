@@ -20,7 +20,9 @@ internal sealed record PeerEvidence
     /// <summary>The description of a rollback that a marker or the process proves, if any.</summary>
     public string? Rollback { get; init; }
 
-    /// <summary>The period that outlasts the holders of the activations that hosts have reported as lost, if any.</summary>
+    /// <summary>
+    /// The period that outlasts the holders of the activations that hosts have reported as lost, if any.
+    /// </summary>
     public GracePeriod? LostActivations { get; init; }
 
     /// <summary>Whether a host that could have taken the peer over has not checked the new timeline in time.</summary>
@@ -35,7 +37,9 @@ internal sealed record PeerEvidence
     /// <summary>Whether at least half of the voters in a shared database are missing or unverified.</summary>
     public bool IsMajorityUnverified { get; init; }
 
-    /// <summary>Whether the verdict depends on <see cref="HasUncheckedHost"/>. An application recovers anyway.</summary>
+    /// <summary>
+    /// Whether the verdict depends on <see cref="HasUncheckedHost"/>. An application recovers anyway.
+    /// </summary>
     public bool AwaitsOtherHosts => this is { Change: StorageChange.Timeline, IsApplication: false, IsTrusted: false, LostActivations: null };
 
     /// <summary>Whether the database has a new timeline or origin, and nothing shows that it lost no write.</summary>

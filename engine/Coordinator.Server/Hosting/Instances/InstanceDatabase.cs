@@ -13,7 +13,9 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
     private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan MaxBorrowWait = TimeSpan.FromSeconds(1);
 
-    /// <summary>The profile of a blocking caller, which must not wait long for a database server that is gone.</summary>
+    /// <summary>
+    /// The profile of a blocking caller, which must not wait long for a database server that is gone.
+    /// </summary>
     private static readonly ConnectionProfile TemporaryProfile = ConnectionProfile.Heartbeats with { ConnectSeconds = 3 };
 
     /// <summary>The instance's single connection to the Orleans tables, or null if no silo is running.</summary>

@@ -7,6 +7,8 @@ internal interface IHostConnection
 {
     DatabaseRoute Route { get; }
 
-    /// <summary>Runs a short command with a timeout, and blocks the calling thread until the command has ended.</summary>
+    /// <summary>
+    /// Runs a short command with a timeout, and blocks the calling thread until the command has ended.
+    /// </summary>
     T Run<T>(Func<NpgsqlConnection, Task<T>> command);
 }

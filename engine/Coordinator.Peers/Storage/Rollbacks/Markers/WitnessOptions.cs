@@ -23,7 +23,9 @@ public sealed record WitnessOptions
     /// <summary>Whether the operator has declared that failovers never lose commits (safety rule 35).</summary>
     internal bool LosslessFailovers { get; init; }
 
-    /// <summary>The registry of this process, or null if no other process takes over peers in the same database.</summary>
+    /// <summary>
+    /// The registry of this process, or null if no other process takes over peers in the same database.
+    /// </summary>
     internal HostRegistry? Hosts { get; init; }
 
     /// <summary>

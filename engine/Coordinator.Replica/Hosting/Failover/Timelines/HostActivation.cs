@@ -13,7 +13,9 @@ internal sealed class HostActivation(PeerKey key, StorageMark mark)
     /// <summary>The count that the host's record must reach.</summary>
     public long Number { get; set; }
 
-    /// <summary>The highest <see cref="Number"/> that the database has confirmed, or 0 before the peer can run.</summary>
+    /// <summary>
+    /// The highest <see cref="Number"/> that the database has confirmed, or 0 before the peer can run.
+    /// </summary>
     public long StoredNumber { get; set; }
 
     /// <summary>The longest TTLs and lock delays that the activation has accepted.</summary>

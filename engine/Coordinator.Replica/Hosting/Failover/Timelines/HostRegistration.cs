@@ -15,7 +15,9 @@ internal sealed class HostRegistration(Guid id, string name)
 {
     public static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long peers wait for the other hosts. It covers a DNS record that still names the old server.</summary>
+    /// <summary>
+    /// How long peers wait for the other hosts. It covers a DNS record that still names the old server.
+    /// </summary>
     public static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan OverdueAfter = 3 * RenewalInterval;
@@ -33,7 +35,9 @@ internal sealed class HostRegistration(Guid id, string name)
 
     public HostReading? Latest => _roster.Latest;
 
-    /// <summary>Counts an activation. The peer must not run until it has a <see cref="HostActivation.StoredNumber"/>.</summary>
+    /// <summary>
+    /// Counts an activation. The peer must not run until it has a <see cref="HostActivation.StoredNumber"/>.
+    /// </summary>
     public HostActivation Add(PeerKey key, StorageMark mark, TimeSpan now)
     {
         HostActivation activation = new(key, mark) { Number = ++_count, ServedAt = now };

@@ -19,8 +19,12 @@ internal sealed record TimelineVerification(DatabaseTimeline Verified, long Serv
     /// <summary>Returns whether the peer can grant locks at this position, and record it in its marker.</summary>
     public bool Covers(DatabaseMoment moment) => !DatabaseTimeline.Of(moment).HasReplaced(Verified);
 
-    /// <summary>Returns whether the peer can write to a server and confirm its epoch there without reactivating.</summary>
-    /// <param name="latest">The host's latest reading, which can show that a restarted server has kept its timeline.</param>
+    /// <summary>
+    /// Returns whether the peer can write to a server and confirm its epoch there without reactivating.
+    /// </summary>
+    /// <param name="latest">
+    /// The host's latest reading, which can show that a restarted server has kept its timeline.
+    /// </param>
     public bool Accepts(long serverStart, HostReading? latest) =>
         serverStart == ServerStart || (latest is not null && latest.ServerStart == serverStart && latest.Timeline == Verified);
 }
