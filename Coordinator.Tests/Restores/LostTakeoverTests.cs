@@ -1,9 +1,12 @@
 using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Contracts;
+using Coordinator.Grains;
 using Coordinator.InApplication;
 using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
+using Google.Protobuf;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -82,6 +85,33 @@ public sealed class LostTakeoverTests(PostgresServer server) : InApplicationTest
         else
             await UntilAsync(() => held.LostToken.IsCancellationRequested, () => "the recovery has ended the lock");
         other.Connect(standby);
+        await StopAsync(other.Host);
+        await StopAsync(primary.Host);
+    }
+
+    [Fact]
+    public async Task Keep_alives_are_served_and_writes_wait_until_the_last_instance_has_reached_the_new_server()
+    {
+        await using PostgresServer standby = await Server.MakeStandbyAsync();
+        using NotedLogs logs = new();
+        await using Instance primary = await StartAsync("primary", logs, isDeclaredLossless: false);
+        await using Instance other = await StartAsync("other", logs, isDeclaredLossless: false);
+        GroupGateway gateway = primary.Host.GetRunningHost()!.Groups[0];
+        CreateSession create = new() { Nonce = ByteString.CopyFrom(Guid.NewGuid().ToByteArray()), TtlUs = (long)WaitTimeout.TotalMicroseconds };
+        long session = (await SilosInMemory.ExecuteAsync(gateway, new Command { CreateSession = create })).Result.SessionId;
+        await Server.StopAsync();
+        await Task.WhenAll(primary.DisconnectAsync(), other.DisconnectAsync());
+        await standby.PromoteAsync();
+        primary.Connect(standby);
+        Task writing = PutAsync(primary.Host, "after");
+
+        await UntilAsync(
+            async () => (await gateway.KeepAliveAsync(session, CancellationToken.None)).Error == ErrorCode.Ok, () => "a keep-alive is confirmed");
+
+        Assert.False(writing.IsCompleted);
+        other.Connect(standby);
+        await writing;
+        Assert.Equal(0, logs.CountOf(Recovered));
         await StopAsync(other.Host);
         await StopAsync(primary.Host);
     }

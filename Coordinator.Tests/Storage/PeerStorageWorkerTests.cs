@@ -3,6 +3,7 @@ using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica;
+using Coordinator.Replica.Failover;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -31,6 +32,27 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
         PeerLoopInput.Halt halt = Assert.IsType<PeerLoopInput.Halt>(await PostedAsync());
         Assert.Equal(ServiceState.Stopped, halt.State);
         Assert.Contains("entry 13 follows entry 11", halt.Why, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_peer_writes_and_confirms_its_epoch_only_on_the_server_that_it_has_verified(bool isVerified)
+    {
+        PeerDatabase database = await OpenBootstrappedAsync();
+        LoadedPeer peer = await ActivateAsync(database);
+        TimelineVerification timeline = TimelineVerification.Of(isVerified ? peer : peer with { DatabaseStart = peer.DatabaseStart - 1 });
+        FailoverGuard guard = new(new HostRegistry(), new HostActivation(peer.Key, default), timeline, isLossless: false, NullLogger.Instance);
+        await using PeerStorageWorker worker = new(
+            peer.Key, database, marker: null, "test", input => _posted.Writer.TryWrite(input), TimeProvider.System, NullLogger.Instance, failovers: guard);
+
+        worker.Begin(new ReplicaEffects { Persist = Write(peer, 1, null, Entry(11)) });
+        WriteOutcome outcome = Assert.IsType<PeerLoopInput.WriteEnded>(await PostedAsync()).Outcome;
+        worker.Begin(new ReplicaEffects { ReadEpoch = peer.Epoch });
+
+        Assert.IsType(isVerified ? typeof(PeerLoopInput.EpochRead) : typeof(PeerLoopInput.EpochReadOnOtherServer), await PostedAsync());
+        Assert.Equal(isVerified ? WriteOutcome.Committed : WriteOutcome.Failed, outcome);
+        Assert.Equal(isVerified ? 1 : 0, (await ActivateAsync(database)).Entries.Count);
     }
 
     [Fact]
