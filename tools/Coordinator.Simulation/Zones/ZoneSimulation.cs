@@ -68,10 +68,12 @@ internal sealed class ZoneSimulation
         if (_random.Chance(0.3))
             RequireCheapSwitchover();
 
+        Fault fault = Fault.LinksReturn;
         for (int i = 0; i < Faults; i++)
         {
-            Inject(DrawFault());
-            Pass(_random.Chance(0.5) ? _random.Below(3 * Second) : _random.Below(30 * Second));
+            fault = DrawFault(previous: fault);
+            Inject(fault);
+            Pass(_random.Below(_random.Pick<long>([3 * Second, 15 * Second, 30 * Second])));
         }
 
         Heal();
@@ -79,15 +81,32 @@ internal sealed class ZoneSimulation
         return _world;
     }
 
-    /// <summary>
-    /// Draws a fault. Half of them concern the zones and the database, whose combinations matter most.
-    /// </summary>
-    private Fault DrawFault() =>
-        _random.Chance(0.5) ? _random.Pick([Fault.ZonesAreCut, Fault.LinksReturn, Fault.DatabaseFailsOver]) : _random.Pick(Enum.GetValues<Fault>());
+    /// <summary>Draws any fault, or a likely consequence of the previous one.</summary>
+    private Fault DrawFault(Fault previous)
+    {
+        if (_random.Chance(0.5))
+            return _random.Pick(Enum.GetValues<Fault>());
+
+        return previous switch
+        {
+            Fault.LinksReturn => _random.Pick([Fault.ZonesAreCut, Fault.ReplicationIsCut]),
+            Fault.ReplicationIsCut => _random.Pick([Fault.HostIsCutOff, Fault.HostPauses]),
+            Fault.DatabaseFailsOver => Fault.LinksReturn,
+            _ => Fault.DatabaseFailsOver,
+        };
+    }
+
+    /// <summary>Draws a live host, and prefers one that runs the peer.</summary>
+    private ZoneHost? DrawHost()
+    {
+        ZoneHost[] primaries = Array.FindAll(LiveHosts, host => host.Peer is { IsStopped: false });
+        ZoneHost[] candidates = primaries.Length > 0 && _random.Chance(0.5) ? primaries : LiveHosts;
+        return candidates.Length > 0 ? _random.Pick(candidates) : null;
+    }
 
     private void Inject(Fault fault)
     {
-        ZoneHost? host = LiveHosts.Length > 0 ? _random.Pick(LiveHosts) : null;
+        ZoneHost? host = DrawHost();
         _world.Trace.Add($"{fault} ({host?.Name})");
         switch (fault)
         {
@@ -110,7 +129,7 @@ internal sealed class ZoneSimulation
                 StartHost(_random.Below(2));
                 break;
             case Fault.HostPauses:
-                host?.Process.Pause(_random.Skewed(Second / 10, 40 * Second));
+                host?.Process.Pause(_random.Below(_random.Pick<long>([3 * Second, 60 * Second])));
                 break;
             case Fault.HostDies:
                 host?.Process.Kill();
