@@ -71,8 +71,9 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// <summary>Gets a token that is canceled when the lock, permit or leadership is lost.</summary>
     /// <remarks>
     /// <para>A loss occurs when the session ends, when the session's deadline passes without a response from the
-    /// cluster, or when the maximum hold time ends. A forced release and a leadership handover also count as a loss. A
-    /// normal release does not cancel the token.</para>
+    /// cluster, or when the maximum hold time ends. A forced release and a leadership handover also count as a loss.
+    /// Your own release does not cancel the token. If Coordinator releases the grant for you, as it does after a leader
+    /// service or a job has ended, it cancels the token first.</para>
     /// <para>Reading the property compares the current time with the session's deadline. If the wall clock has passed
     /// the deadline but the monotonic clock has not, the property blocks for up to 1 second until the cluster confirms
     /// the session.</para>
@@ -123,6 +124,16 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     {
         if (Holding is not null)
             Holding.IsLeftToExpire = true;
+    }
+
+    /// <summary>
+    /// Cancels <see cref="LostToken"/> and runs its callbacks. Call this method before every release on the
+    /// application's behalf, because tasks that the application has left running can still rely on the grant.
+    /// </summary>
+    internal void NotifyBeforeRelease()
+    {
+        if (!_hasReleaseStarted)
+            _monitor?.LoseBeforeRelease();
     }
 
     /// <summary>

@@ -329,6 +329,8 @@ internal sealed class PartitionMember
             hasFailed = true;
             _observer(new PartitionMemberEvent.Failed(handle.Name, e));
         }
+        // Stop the tasks that the work has left running, before another attempt or another owner starts.
+        stop.CancelWithoutThrowing();
         if (!handle.IsHeld)
             OnLost(owned);
         Input(now => _machine.Owner.Ended(handle.Name, hasFailed, now));
@@ -338,6 +340,7 @@ internal sealed class PartitionMember
     {
         if (reason is { } why)
             _observer(new PartitionMemberEvent.Stopped(owned.Handle.Name, why));
+        owned.Handle.NotifyBeforeRelease();
         await owned.Handle.ReleaseAsync().ConfigureAwait(false);
         Input(_ => _machine.Owner.Released(owned.Handle.Name));
     }

@@ -192,15 +192,7 @@ internal sealed class DeadlineMonitorThreads(Action<Thread> start)
 
     private void RunCallbacks(CancellationTokenSource source)
     {
-        try
-        {
-            source.Cancel();
-        }
-        // A user callback threw and there is no caller to notify. Report it as an unobserved task exception.
-        catch (AggregateException e)
-        {
-            _ = Task.FromException(e);
-        }
+        source.CancelWithoutThrowing();
         lock (_gate)
             _idle++;
     }

@@ -193,6 +193,21 @@ internal sealed class LostTokenMonitor : IDisposable
     }
 
     /// <summary>
+    /// Cancels the LostToken of a grant that is about to be released, and runs the user callbacks on this thread.
+    /// </summary>
+    public void LoseBeforeRelease()
+    {
+        if (Interlocked.Exchange(ref _isLost, 1) != 0)
+        {
+            AwaitToken();
+            return;
+        }
+
+        _clock.Platform?.BeginCancelling(_lost.Token);
+        _lost.CancelWithoutThrowing();
+    }
+
+    /// <summary>
     /// Notifies the holder of a release request by canceling <see cref="ReleaseRequested"/> on another thread.
     /// </summary>
     public void RequestRelease(string reason)

@@ -35,9 +35,10 @@ internal sealed class BackgroundWorkExecution : IDisposable
     public Activity? Span { get; private set; }
 
     /// <summary>Constructs the work in a new service scope and runs it. A failure is recorded and rethrown.</summary>
+    /// <param name="run">Runs the work with a token that is canceled at the latest when the work has ended.</param>
     public async Task RunAsync<TWork>(
-        IServiceScopeFactory scopes, BackgroundWorkScopeCallbacks guards, Func<IServiceProvider, TWork> create, Func<TWork, Task> run,
-        CancellationToken stopping)
+        IServiceScopeFactory scopes, BackgroundWorkScopeCallbacks guards, Func<IServiceProvider, TWork> create,
+        Func<TWork, CancellationToken, Task> run, CancellationToken stopping)
     {
         // The job's loop already tracks a run, as work that is expected to finish.
         using IDisposable? tracked = _held is JobRun ? null : _held.Runtime?.Platform?.BeginWork(
@@ -49,7 +50,7 @@ internal sealed class BackgroundWorkExecution : IDisposable
             using IDisposable begun = guards.Begin(scope.ServiceProvider, _held, fences: false);
             TWork work = create(scope.ServiceProvider);
             using IDisposable fenced = guards.Begin(scope.ServiceProvider, _held, fences: true);
-            await run(work);
+            await RunAndCancelAsync(work, run, stopping);
         }
         catch (Exception e) when (!StopExceptionClassifier.IsOrderly(e) || (_held.IsHeld && !stopping.IsCancellationRequested))
         {
@@ -67,6 +68,20 @@ internal sealed class BackgroundWorkExecution : IDisposable
     {
         CallListeners(() => Span?.Dispose());
         _logScope?.Dispose();
+    }
+
+    /// <summary>Runs the work, and then stops any tasks that it has left running before its grant ends.</summary>
+    private static async Task RunAndCancelAsync<TWork>(TWork work, Func<TWork, CancellationToken, Task> run, CancellationToken stopping)
+    {
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        try
+        {
+            await run(work, ended.Token);
+        }
+        finally
+        {
+            ended.CancelWithoutThrowing();
+        }
     }
 
     private void CallListeners(Action call)

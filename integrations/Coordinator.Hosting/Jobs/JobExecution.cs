@@ -67,6 +67,7 @@ internal sealed class JobExecution(
             JobTelemetry.End(execution.Span, _run, time.GetElapsedTime(_began), result);
             execution.Dispose();
             result.TookUs = Math.Max(1, (long)Duration().TotalMicroseconds);
+            _run.NotifyBeforeRelease();
             await await Task.WhenAny(_run.EndAsync(result), _stopsInOutage.Task);
         }
     }
@@ -115,7 +116,7 @@ internal sealed class JobExecution(
     {
         try
         {
-            await execution.RunAsync(scopes, Options.Scopes, create, job => job.StartAsync(_run, over), over);
+            await execution.RunAsync(scopes, Options.Scopes, create, (job, token) => job.StartAsync(_run, token), over);
             if (_run.LostToken.IsCancellationRequested)
                 return Lose(null);
             string duration = DurationFormat.Of(Duration());

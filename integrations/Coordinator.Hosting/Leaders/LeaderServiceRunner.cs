@@ -119,7 +119,7 @@ internal sealed class LeaderServiceRunner<TService>(
         try
         {
             await execution.RunAsync(
-                Scopes, _options.Scopes, scope => scope.GetRequiredService<TService>(), service => service.RunAsync(leadership, term.Token), term.Token);
+                Scopes, _options.Scopes, scope => scope.GetRequiredService<TService>(), (service, token) => service.RunAsync(leadership, token), term.Token);
             if (!IsOver())
             {
                 state.IdleReason = "The service returned without being canceled, so this instance does not campaign until it restarts.";
@@ -146,6 +146,7 @@ internal sealed class LeaderServiceRunner<TService>(
         finally
         {
             state.Leadership = null;
+            leadership.NotifyBeforeRelease();
         }
         LeaderServiceLog.LeadsNoLonger(log, state.Name, disabled.IsCancellationRequested ? "background work was disabled." : ReasonOf(leadership, stopping));
         return (false, null);

@@ -194,11 +194,11 @@ internal sealed class PartitionedServiceRunner<TService>(
         if (!stopping.IsCancellationRequested && !lifetime.ApplicationStopping.IsCancellationRequested)
             PartitionLog.Returned(_partitionLog, partition.Name, state.Name);
 
-        async Task RunServiceAsync(TService service)
+        async Task RunServiceAsync(TService service, CancellationToken token)
         {
             try
             {
-                await service.RunAsync(partition, stopping);
+                await service.RunAsync(partition, token);
             }
             catch (Exception e) when (lifetime.ApplicationStopping.IsCancellationRequested && StopExceptionClassifier.IsOrderly(e))
             {

@@ -92,6 +92,10 @@ internal sealed class StartupTaskRunner(
             JobLog.TaskLost(log, task.Name);
             return false;
         }
+        finally
+        {
+            held.NotifyBeforeRelease();
+        }
         string duration = DurationFormat.Of(time.GetElapsedTime(began));
         JobLog.TaskEnded(log, task.Name, duration);
         return true;
@@ -99,7 +103,7 @@ internal sealed class StartupTaskRunner(
         async Task WorkAsync(CancellationToken stopping)
         {
             using BackgroundWorkExecution execution = new("startup", task.Name, null, held, log);
-            await execution.RunAsync(scopes, task.Options.Scopes, task.Create, work => work.StartAsync(held, stopping), stopping);
+            await execution.RunAsync(scopes, task.Options.Scopes, task.Create, (work, token) => work.StartAsync(held, token), stopping);
         }
     }
 }
