@@ -67,9 +67,7 @@ public interface IWatchmanGrain : IGrainWithIntegerKey;
 [PreferLocalPlacement]
 public sealed class WatchmanGrain(ConcurrentQueue<WatchmanGrain> activations) : FencedGrain, IWatchmanGrain
 {
-    private volatile bool _isDeactivated;
-
-    internal bool IsRunning => !_isDeactivated && !FenceLost.IsCancellationRequested;
+    internal bool IsRunning => !FenceLost.IsCancellationRequested;
 
     internal bool HadRival { get; private set; }
 
@@ -77,12 +75,6 @@ public sealed class WatchmanGrain(ConcurrentQueue<WatchmanGrain> activations) : 
     {
         HadRival = activations.Any(other => other.IsRunning);
         activations.Enqueue(this);
-        return Task.CompletedTask;
-    }
-
-    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
-    {
-        _isDeactivated = true;
         return Task.CompletedTask;
     }
 }

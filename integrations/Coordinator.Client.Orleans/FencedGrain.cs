@@ -17,7 +17,7 @@ namespace Coordinator.Client.Orleans;
 /// <see cref="FencedGrain{T}"/> instead of <see cref="Grain{TGrainState}"/>.</para>
 /// </remarks>
 [Immovable]
-public abstract class FencedGrain : Grain
+public abstract class FencedGrain : Grain, IGrainBase
 {
     private readonly GrainActivationLock _fence;
 
@@ -30,13 +30,18 @@ public abstract class FencedGrain : Grain
     /// </summary>
     protected long FencingToken => _fence.Token;
 
-    /// <summary>Gets a token that is canceled when the grain's lock is lost. The grain then deactivates.</summary>
+    /// <summary>Gets a token that is canceled when the grain's lock is lost or is about to be released.</summary>
+    /// <remarks>
+    /// After a loss, the grain deactivates. In any other deactivation, the token is canceled after
+    /// <see cref="Grain.OnDeactivateAsync"/> has ended or timed out, so do not wait for the token in that method.
+    /// </remarks>
     protected CancellationToken FenceLost => _fence.Lost;
 
     /// <summary>Gets the name of the grain's lock. The default is <c>grain/</c> followed by the grain ID.</summary>
     /// <remarks>
     /// The name is read before any state is loaded. In a cluster with several Raft groups, changing the name can cause
     /// <see cref="FencingToken"/> to decrease. If the grain ID is not valid in a name, the default ends with its hash.
+    /// The default does not contain the service ID, so applications that share a Coordinator also share the lock.
     /// </remarks>
     protected virtual string FenceName => GrainLockName.Of(this.GetGrainId());
 
@@ -62,7 +67,7 @@ public abstract class FencedGrain : Grain
     /// <param name="value">The value to store.</param>
     /// <returns>A task that completes when the value has been stored.</returns>
     /// <exception cref="FenceLostException">
-    /// The lock is lost, or a later activation has written the state. Nothing was stored.
+    /// The lock is lost or released, or a later activation has written the state. Nothing was stored.
     /// </exception>
     /// <exception cref="global::Orleans.Storage.InconsistentStateException">
     /// Another activation has written the state since this activation read it.
@@ -70,10 +75,17 @@ public abstract class FencedGrain : Grain
     protected Task WriteAsync<T>(IStorage<FencedState<T>> state, T value)
     {
         ArgumentNullException.ThrowIfNull(state);
-        return _fence.WriteAsync(state.State, value, state.WriteStateAsync);
+        return _fence.WriteAsync(() => (state.State, value), state.WriteStateAsync);
     }
 
-    /// <summary>Throws an exception if the grain's lock is lost.</summary>
-    /// <exception cref="FenceLostException">The lock is lost.</exception>
+    /// <summary>Throws an exception if the grain no longer holds its lock.</summary>
+    /// <exception cref="FenceLostException">The lock is lost or released.</exception>
     protected void ThrowIfLost() => _fence.ThrowIfLost();
+
+    /// <inheritdoc/>
+    Task IGrainBase.OnActivateAsync(CancellationToken cancellationToken)
+    {
+        RelocationHint.Remove();
+        return OnActivateAsync(cancellationToken);
+    }
 }

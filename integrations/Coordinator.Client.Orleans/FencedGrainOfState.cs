@@ -13,7 +13,7 @@ namespace Coordinator.Client.Orleans;
 /// </remarks>
 /// <typeparam name="T">The type of the stored value.</typeparam>
 [Immovable]
-public abstract class FencedGrain<T> : Grain<FencedState<T>>
+public abstract class FencedGrain<T> : Grain<FencedState<T>>, IGrainBase
 {
     private readonly GrainActivationLock _fence;
 
@@ -42,23 +42,30 @@ public abstract class FencedGrain<T> : Grain<FencedState<T>>
     /// <param name="value">The value to store.</param>
     /// <returns>A task that completes when the value has been stored.</returns>
     /// <exception cref="FenceLostException">
-    /// The lock is lost, or a later activation has written the state. Nothing was stored.
+    /// The lock is lost or released, or a later activation has written the state. Nothing was stored.
     /// </exception>
     /// <exception cref="global::Orleans.Storage.InconsistentStateException">
     /// Another activation has written the state since this activation read it.
     /// </exception>
-    protected Task WriteAsync(T value) => _fence.WriteAsync(State, value, WriteStateAsync);
+    protected Task WriteAsync(T value) => _fence.WriteAsync(() => (State, value), WriteStateAsync);
 
     /// <summary>Stores the current value in the same way as <see cref="WriteAsync"/>.</summary>
     /// <returns>A task that completes when the value has been stored.</returns>
     /// <inheritdoc cref="WriteAsync" path="/exception"/>
-    protected override Task WriteStateAsync() => _fence.WriteAsync(State, State.Value!, base.WriteStateAsync);
+    protected override Task WriteStateAsync() => _fence.WriteAsync(() => (State, State.Value!), base.WriteStateAsync);
 
     /// <summary>Deletes the stored state, with the checks of <see cref="WriteAsync"/>.</summary>
     /// <returns>A task that completes when the state has been deleted.</returns>
     /// <inheritdoc cref="WriteAsync" path="/exception"/>
-    protected override Task ClearStateAsync() => _fence.WriteAsync(State, State.Value!, base.ClearStateAsync);
+    protected override Task ClearStateAsync() => _fence.WriteAsync(() => (State, State.Value!), base.ClearStateAsync);
 
     /// <inheritdoc cref="FencedGrain.ThrowIfLost"/>
     protected void ThrowIfLost() => _fence.ThrowIfLost();
+
+    /// <inheritdoc/>
+    Task IGrainBase.OnActivateAsync(CancellationToken cancellationToken)
+    {
+        RelocationHint.Remove();
+        return OnActivateAsync(cancellationToken);
+    }
 }

@@ -1,8 +1,9 @@
 using System.Reflection;
-using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Orleans;
+using Orleans.Configuration;
 using Orleans.Core;
 using Orleans.Runtime;
 
@@ -10,9 +11,9 @@ namespace Coordinator.Client.Orleans;
 
 /// <summary>
 /// The lock of one activation of a fenced grain. Invariant: the lock is acquired before any state is read, and is held
-/// until the grain has been notified of its deactivation. Acquiring the lock in <see cref="Grain.OnActivateAsync"/>
-/// would be too late. Orleans reads the state before that call, so the grain could miss the previous holder's last
-/// writes.
+/// until the grain has been notified of its deactivation and <see cref="Lost"/> is canceled. Acquiring the lock in
+/// <see cref="Grain.OnActivateAsync"/> would be too late. Orleans reads the state before that call, so the grain could
+/// miss the previous holder's last writes.
 /// </summary>
 internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationParticipant
 {
@@ -53,10 +54,7 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
     public async Task OnStart(CancellationToken cancellationToken = default)
     {
         IGrainContext context = _grain.GrainContext;
-        string name = _name(), label = context.Address.ToString();
-        // The address contains the grain's key, which can be any text.
-        if (ResourceName.LabelProblem(label) is not null)
-            label = $"{context.Address.SiloAddress} {context.ActivationId}";
+        string name = _name();
         CoordinatorClient client = _grains().GetCoordinator();
         // A client that was connected before waits for the hosting silos to return.
         if (client.IsOverGrains && client.Router.Count == 0
@@ -64,22 +62,35 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
         {
             throw new InvalidOperationException($"The fenced grain {context.GrainId} cannot acquire its lock. {ServingSiloFinder.NoHost}");
         }
-        _lock = await client.Locks.AcquireAsync(
-            name, new AcquireOptions { Wait = _timeout(), Label = label }, cancellationToken)
-            .ConfigureAwait(true);
+
+        Task<LockHandle> acquisition = AcquireAsync(client, name, cancellationToken);
+        if (context.ActivationServices.GetService<IActivationSupervisor>() is { } supervisor)
+            await supervisor.SuperviseAsync(context, name, acquisition).ConfigureAwait(true);
+        LockHandle held = await acquisition.ConfigureAwait(true);
+        // Orleans does not wait for a canceled activation, so OnStop might already have run.
+        if (cancellationToken.IsCancellationRequested)
+        {
+            await held.DisposeAsync().ConfigureAwait(true);
+            throw new OperationCanceledException(cancellationToken);
+        }
+
+        _lock = held;
         // After the shutdown timeout, the host disposes the client even if a call of this grain is still running.
         _lock.KeepAfterClientDisposal();
         _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} was lost."), null);
     }
 
     /// <summary>
-    /// Releases the grain's lock. This method also runs if the activation failed after it had acquired the lock.
+    /// Cancels <see cref="Lost"/> and then releases the grain's lock. This method runs after the grain's
+    /// <see cref="Grain.OnDeactivateAsync"/> has ended or timed out, and also if the activation has failed.
     /// </summary>
     public async Task OnStop(CancellationToken cancellationToken = default)
     {
         await _lost.DisposeAsync().ConfigureAwait(true);
         if (_lock is { } held)
         {
+            // The application's callbacks can block, and must not block the grain's scheduler.
+            await Task.Run(held.NotifyBeforeRelease, CancellationToken.None).ConfigureAwait(true);
             // An unconfirmed release continues in the background, and the end of the session also releases the lock.
             await held.ReleaseAsync(cancellationToken).WaitAsync(ReleaseTimeout, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
@@ -94,10 +105,15 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
     public void OnRehydrate(IRehydrationContext rehydrationContext) => _hasMigrated = true;
 
     /// <summary>Stores a value with the current fencing token.</summary>
-    /// <param name="write">Writes <paramref name="state"/> to storage.</param>
-    public async Task WriteAsync<T>(FencedState<T> state, T value, Func<Task> write)
+    /// <param name="read">
+    /// Returns the state and its new value. It runs after the lock check, because Orleans rejects access to the state
+    /// of an ended activation with another exception.
+    /// </param>
+    /// <param name="write">Writes the state to storage.</param>
+    public async Task WriteAsync<T>(Func<(FencedState<T> State, T Value)> read, Func<Task> write)
     {
         ThrowIfLost();
+        (FencedState<T> state, T value) = read();
         // Comparing this activation's fencing token with the token in the loaded state is safe, because the storage
         // provider rejects a write if the state has changed since it was read. A higher stored token does not prove
         // that a newer activation exists. The token can come from another cluster, or from another Raft group if the
@@ -114,6 +130,8 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
             End(why);
             throw new FenceLostException(why);
         }
+        // The lock can have been released or lost during the query.
+        ThrowIfLost();
         try
         {
             await write().ConfigureAwait(true);
@@ -128,8 +146,23 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
 
     public void ThrowIfLost()
     {
-        if (Lost.IsCancellationRequested)
-            throw new FenceLostException($"The lock {_name()} was lost, so the activation with token {Token} is being deactivated.");
+        if (!Lock.IsHeld)
+            throw new FenceLostException($"The activation with token {Token} has ended or is ending, and no longer holds the lock {Lock.Name}.");
+    }
+
+    private async Task<LockHandle> AcquireAsync(CoordinatorClient client, string name, CancellationToken cancellationToken)
+    {
+        IGrainContext context = _grain.GrainContext;
+        string serviceId = context.ActivationServices.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        AcquireOptions options = new() { Wait = _timeout(), Label = GrainLockLabel.Of(context.Address, serviceId) };
+        try
+        {
+            return await client.Locks.AcquireAsync(name, options, cancellationToken).ConfigureAwait(true);
+        }
+        catch (LockNotAcquiredException e) when (GrainLockLabel.ExplainConflict(e.Description, serviceId) is { } conflict)
+        {
+            throw new LockNotAcquiredException(e.Name, $"{e.Message} {conflict}", e.Description);
+        }
     }
 
     private void End(string why) =>
