@@ -29,9 +29,7 @@ internal static class TestSeeds
     public static void Run(
         int first, int count, Action<int> test, [CallerFilePath] string file = "")
     {
-        IEnumerable<int> seeds = TestRunSize.Find(Variable) is { } only ? [only]
-            : Enumerable.Range(first, count).Select(seed => seed % 4 == 0 ? FromSet(seed, 1).Single() : seed);
-        foreach (int seed in seeds)
+        foreach (int seed in Select(first, count))
         {
             try
             {
@@ -39,10 +37,34 @@ internal static class TestSeeds
             }
             catch (Exception failed)
             {
-                string name = Path.GetFileNameWithoutExtension(file);
-                throw new XunitException(
-                    $"Seed {seed}: {failed.Message}\nReplay: {Variable}={seed} dotnet test Coordinator.Tests --filter FullyQualifiedName~{name}", failed);
+                throw WithReplayCommand(failed, seed, file);
             }
         }
+    }
+
+    /// <inheritdoc cref="Run"/>
+    public static async Task RunAsync(int first, int count, Func<int, Task> test, [CallerFilePath] string file = "")
+    {
+        foreach (int seed in Select(first, count))
+        {
+            try
+            {
+                await test(seed);
+            }
+            catch (Exception failed)
+            {
+                throw WithReplayCommand(failed, seed, file);
+            }
+        }
+    }
+
+    private static IEnumerable<int> Select(int first, int count) => TestRunSize.Find(Variable) is { } only
+        ? [only]
+        : Enumerable.Range(first, count).Select(seed => seed % 4 == 0 ? FromSet(seed, 1).Single() : seed);
+
+    private static XunitException WithReplayCommand(Exception failed, int seed, string file)
+    {
+        string name = Path.GetFileNameWithoutExtension(file);
+        return new($"Seed {seed}: {failed.Message}\nReplay: {Variable}={seed} dotnet test Coordinator.Tests --filter FullyQualifiedName~{name}", failed);
     }
 }

@@ -43,6 +43,9 @@ internal sealed class LocalSiloHost(IHost host) : IAsyncDisposable
 
     public Task StopAsync() => _stopping ??= host.StopAsync();
 
+    /// <summary>Stops the silo without giving it time to deactivate its grains.</summary>
+    public Task KillAsync() => _stopping ??= host.StopAsync(new CancellationToken(canceled: true)).ContinueWith(stop => stop.Exception, TaskScheduler.Default);
+
     public async ValueTask DisposeAsync()
     {
         await StopAsync();

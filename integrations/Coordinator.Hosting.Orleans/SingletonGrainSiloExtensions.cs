@@ -1,7 +1,10 @@
+using Coordinator.Client;
 using Coordinator.Client.Orleans;
-using Coordinator.Hosting;
+using Coordinator.Client.Settings;
 using Coordinator.Hosting.Orleans;
+using Coordinator.InApplication;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -15,7 +18,8 @@ public static class SingletonGrainSiloExtensions
     /// <remarks>
     /// The grain starts without a caller, is not collected, and is activated again after a failure, a deployment or an
     /// outage. Its class must derive from <see cref="FencedGrain"/> or <see cref="FencedGrain{T}"/>. Make the same call
-    /// in every silo, together with <c>UseCoordinator</c> or <c>UseCoordinatorClient</c>.
+    /// in every silo, together with <c>UseCoordinator</c> or <c>UseCoordinatorClient</c>. The health check
+    /// <c>coordinator-leaders</c> is degraded after 30 seconds without an active grain.
     /// </remarks>
     /// <typeparam name="TGrain">The grain interface.</typeparam>
     /// <param name="builder">The silo builder.</param>
@@ -42,14 +46,26 @@ public static class SingletonGrainSiloExtensions
         if (!grain.IsInterface)
             throw new ArgumentException($"AddSingletonGrain needs the grain's interface, but {grain} is a class.");
         IServiceCollection services = builder.Services;
-        string name = GrainLockName.Of(GrainId.Create(GrainType.Create($"singleton/{grain}"), key));
-        if (services.Any(service => service.ServiceType == typeof(SingletonGrainDefinition) && name.Equals(service.ServiceKey)))
+        SingletonGrainState singleton = new(grain, key);
+        ServiceDescriptor[] registered = [.. services.Where(service => service.ServiceType == typeof(SingletonGrainState))];
+        if (registered.Any(service => service.ImplementationInstance is SingletonGrainState other && other.Name == singleton.Name))
             return builder;
-        services.AddKeyedSingleton(name, new SingletonGrainDefinition(grains => (IGrain)grains.GetGrain(grain, key)));
+
+        if (registered.Length == 0)
+            AddSharedServices(builder);
+        services.AddSingleton(singleton).AddSingleton<ISingletonHealthSource>(singleton);
         services.AddSingleton<IConfigurationValidator>(provider => new Validator(grain, provider.GetRequiredService<IOptions<GrainTypeOptions>>()));
-        // With two leaders, the grain's return never waits for the leadership of a dead silo to expire.
-        services.AddLeaderService<SingletonGrainActivator>(name, options => (options.Leaders, options.MaxRetryDelay) = (2, TimeSpan.FromSeconds(5)));
+        if (!DesignTimeDetector.IsActive)
+            services.AddSingleton<IHostedService>(provider => ActivatorUtilities.CreateInstance<SingletonGrainActivator>(provider, singleton));
         return builder;
+    }
+
+    private static void AddSharedServices(ISiloBuilder builder)
+    {
+        builder.AddGrainService<SingletonSiloService>();
+        BackgroundWorkAccessor.AddTo(builder.Services);
+        builder.Services.AddSingleton<SingletonSiloClient>().AddSingleton<SingletonGrainDiagnoser>();
+        builder.Services.AddSingleton<IActivationSupervisor, SingletonGrainRelocator>();
     }
 
     private sealed class Validator(Type grain, IOptions<GrainTypeOptions> types) : IConfigurationValidator

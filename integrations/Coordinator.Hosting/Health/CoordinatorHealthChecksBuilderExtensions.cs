@@ -1,3 +1,4 @@
+using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -25,13 +26,16 @@ public static class CoordinatorHealthChecksBuilderExtensions
     /// <summary>The tag of the partitions check, which fails while a partitioned service needs attention.</summary>
     public const string PartitionsTag = "partitions";
 
-    /// <summary>The tag of the check that is degraded while a leader service keeps failing or has returned.</summary>
+    /// <summary>
+    /// The tag of the check that is degraded while a leader service keeps failing or has returned, or a singleton grain
+    /// has not been active for 30 seconds.
+    /// </summary>
     public const string LeadersTag = "leaders";
 
     /// <summary>
     /// Adds the readiness check <c>coordinator-ready</c> with <see cref="ReadyTag"/> and the liveness check
-    /// <c>coordinator-live</c> with <see cref="LiveTag"/>. An application with leader services also gets
-    /// <c>coordinator-leaders</c> with <see cref="LeadersTag"/>.
+    /// <c>coordinator-live</c> with <see cref="LiveTag"/>. An application with leader services or singleton grains also
+    /// gets <c>coordinator-leaders</c> with <see cref="LeadersTag"/>.
     /// </summary>
     /// <remarks>
     /// An unavailable cluster never fails the liveness check, because restarting its clients would not help.
@@ -51,8 +55,14 @@ public static class CoordinatorHealthChecksBuilderExtensions
         builder.Services.AddOptions<HealthCheckServiceOptions>().Configure<IServiceProvider>((health, services) =>
         {
             LeaderServiceState[] leaders = [.. services.GetServices<LeaderServiceState>().Where(leader => leader.Options.ClientKey == options.ClientKey)];
-            BackgroundWorkHealthCheck check = new("Leader service", "leader services", () => leaders.Select(leader => (leader.Name, leader.FindProblem())));
-            if (leaders.Length > 0)
+            // Grains always use the default client.
+            ISingletonHealthSource[] singletons = options.ClientKey is null ? [.. services.GetServices<ISingletonHealthSource>()] : [];
+            BackgroundWorkHealthCheck check = new("leader services", () =>
+            [
+                .. leaders.Select(leader => ("Leader service", leader.Name, leader.FindProblem())),
+                .. singletons.Select(singleton => ("Singleton grain", singleton.Name, singleton.FindProblem())),
+            ]);
+            if (leaders.Length + singletons.Length > 0)
                 health.Registrations.Add(new HealthCheckRegistration($"{name}-leaders", check, HealthStatus.Degraded, [LeadersTag]));
         });
         return builder

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Defines all log messages of leader services. Event IDs 4200 to 4239 are reserved for them and never change their
+/// Defines all log messages of leader services. Event IDs 4200 to 4229 are reserved for them and never change their
 /// meaning.
 /// </summary>
 internal static partial class LeaderServiceLog
