@@ -49,7 +49,7 @@ public sealed class CSharpExamplesTests
         """);
 
     /// <summary>All examples derive from this compilation, so that the references are loaded only once.</summary>
-    private static readonly CSharpCompilation Empty = CSharpCompilation.Create(
+    internal static readonly CSharpCompilation Empty = CSharpCompilation.Create(
         "Example",
         [ImplicitUsings],
         [],

@@ -6,6 +6,8 @@
   href: http.md
 - name: coordctl
   href: coordctl.md
+- name: Orleans providers
+  href: orleans-providers.md
 - name: Events and metrics
   href: events-and-metrics.md
 - name: Performance
