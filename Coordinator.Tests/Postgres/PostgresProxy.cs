@@ -18,7 +18,8 @@ public sealed class PostgresProxy : IAsyncDisposable
     public PostgresProxy(string serverSocket, int port = 0)
     {
         ServerSocket = serverSocket;
-        _listener.Bind(new IPEndPoint(IPAddress.Loopback, port));
+        // Tests open the port again after an outage. Meanwhile, any outgoing connection could take an ephemeral port.
+        _listener.Bind(new IPEndPoint(IPAddress.Loopback, port == 0 ? FreePort.Find() : port));
         _listener.Listen();
         Port = ((IPEndPoint)_listener.LocalEndPoint!).Port;
         _accepting = AcceptAsync();
