@@ -1,12 +1,15 @@
 using System.Buffers.Binary;
+using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
+using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
 using Coordinator.Tests.State;
+using Google.Protobuf;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Storage;
@@ -43,6 +46,52 @@ public sealed class SnapshotCompressionTests(PostgresServer server) : StorageTes
         Assert.True((await ReadRowsAsync()).AsSpan().SequenceEqual(data));
     }
 
+    [Theory]
+    [InlineData(FeatureLevels.CompressedSnapshots)]
+    [InlineData(FeatureLevels.CompressedSnapshots - 1)]
+    public async Task A_bootstrap_or_restore_compresses_from_the_same_level_as_a_running_peer(int level)
+    {
+        byte[] data = SnapshotOf(3 * Chunk, level);
+        PeerDatabase database = await OpenAsync();
+
+        await database.BootstrapAsync(Guid.NewGuid(), 1, [NewPeer(1) with { SnapshotData = data }, NewPeer(2) with { SnapshotData = data }], default);
+
+        AssertStored(data, level, await ActivateAsync(database, 1));
+        AssertStored(data, level, await ActivateAsync(database, 2));
+    }
+
+    [Theory]
+    [InlineData(FeatureLevels.CompressedSnapshots)]
+    [InlineData(FeatureLevels.CompressedSnapshots - 1)]
+    public async Task A_recovery_compresses_from_the_same_level_as_a_running_peer(int level)
+    {
+        byte[] data = SnapshotOf(3 * Chunk, level);
+        PeerDatabase database = await OpenBootstrappedAsync();
+        LoadedPeer before = await ActivateAsync(database);
+
+        Assert.True(await database.RenewPeersAsync(before.Key, [before], [NewPeer(1) with { SnapshotData = data }], default));
+
+        AssertStored(data, level, await ActivateAsync(database));
+    }
+
+    [Fact]
+    public async Task A_jump_of_the_log_index_compresses_its_snapshot()
+    {
+        NewPeer created = GroupBootstrapper.Create(
+            1, _ => GroupBootstrapper.LocationsIn("silo", 1), StateSettings.Default, DateTimeOffset.UtcNow.AddHours(-1), restore: null).Peers[0];
+        PeerDatabase database = await OpenAsync();
+        await database.BootstrapAsync(Guid.NewGuid(), 1, [created], default);
+        LoadedPeer empty = Activated(await database.ActivateAsync(created.Key, "test", default));
+        Entry[] puts = [.. Enumerable.Range(1, 60).Select(number => LargePut(created, number))];
+
+        LoadedPeer jumped = await LogIndexJump.ApplyAsync(empty with { Entries = puts }, database, default);
+
+        LoadedPeer loaded = Activated(await database.ActivateAsync(created.Key, "test", default));
+        Assert.InRange(jumped.Snapshot.Data.Length, 2 * Chunk, 10 * Chunk);
+        Assert.Equal(loaded.Snapshot.Pointer, jumped.Snapshot.Pointer);
+        AssertStored(jumped.Snapshot.Data.ToArray(), FeatureLevels.CompressedSnapshots, loaded);
+    }
+
     [Fact]
     public async Task A_version_without_compression_finds_an_intact_snapshot_of_a_higher_level()
     {
@@ -71,6 +120,21 @@ public sealed class SnapshotCompressionTests(PostgresServer server) : StorageTes
         ActivationResult result = await ReactivateAsync(database, peer);
 
         Assert.EndsWith("chunk 1: invalid data", Assert.IsType<ActivationResult.Corrupt>(result).Row, StringComparison.Ordinal);
+    }
+
+    private static void AssertStored(byte[] data, int level, LoadedPeer loaded)
+    {
+        Assert.True(loaded.Snapshot.Data.Span.SequenceEqual(data));
+        if (level < FeatureLevels.CompressedSnapshots)
+            Assert.Equal(data.Length, loaded.Snapshot.Pointer.Bytes);
+        else
+            Assert.InRange(loaded.Snapshot.Pointer.Bytes, 1, data.Length / 10);
+    }
+
+    private static Entry LargePut(NewPeer peer, int number)
+    {
+        Command put = new() { PutConfig = new PutConfig { Key = $"key-{number}", Value = ByteString.CopyFrom(new byte[50_000]) } };
+        return new Entry { Index = peer.SnapshotIndex + number, Term = peer.SnapshotTerm, Stamp = 1, Data = put.ToByteArray() };
     }
 
     private static byte[] SnapshotOf(int bytes, int level = FeatureLevels.CompressedSnapshots)

@@ -31,7 +31,7 @@ internal static class SnapshotChunkCodec
         uint checksum = Crc32C.Start;
         foreach ((int number, ReadOnlyMemory<byte> chunk) in chunks.Index())
         {
-            if (number == 0 && chunk.Length == SnapshotPointer.ChunkBytes && CoordinationState.PeekFeatureLevel(chunk) >= FeatureLevels.CompressedSnapshots)
+            if (number == 0 && AllowsCompression(chunk))
                 chunk[..LengthOffset].CopyTo(row = new byte[MaxRowBytes]);
             if (row is null)
             {
@@ -65,6 +65,19 @@ internal static class SnapshotChunkCodec
         if (row.Length == HeaderBytes + length)
             return row[HeaderBytes..];
         return BrotliDecoder.TryDecompress(row[HeaderBytes..], buffer[..length], out int written) && written == length ? buffer[..length] : [];
+    }
+
+    private static bool AllowsCompression(ReadOnlyMemory<byte> firstChunk)
+    {
+        try
+        {
+            return firstChunk.Length == SnapshotPointer.ChunkBytes && CoordinationState.PeekFeatureLevel(firstChunk) >= FeatureLevels.CompressedSnapshots;
+        }
+        catch (InvalidDataException)
+        {
+            // The storage accepts any bytes as a snapshot.
+            return false;
+        }
     }
 
     private static int LengthOf(ReadOnlySpan<byte> row) =>

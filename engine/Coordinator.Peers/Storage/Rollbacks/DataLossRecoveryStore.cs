@@ -23,12 +23,14 @@ internal static class DataLossRecoveryStore
     public static async Task<bool> ReplaceAsync(
         NpgsqlConnection connection, PeerKey activated, IReadOnlyList<LoadedPeer> before, IReadOnlyList<NewPeer> renewed)
     {
+        (NewPeer Peer, EncodedSnapshot Snapshot)[] encoded = EncodedSnapshot.OfPeers(renewed);
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
         await TableLockDeadlockGuard.ShareAllAsync(connection);
         // The order prevents a deadlock between two servers that recover the same group.
-        foreach (NewPeer peer in renewed.OrderBy(peer => peer.Key.Peer))
+        foreach ((NewPeer peer, EncodedSnapshot snapshot) in encoded.OrderBy(pair => pair.Peer.Key.Peer))
         {
-            if (!await ReplacePeerAsync(connection, before.First(loaded => loaded.Key == peer.Key), peer, isOwned: peer.Key == activated))
+            LoadedPeer former = before.First(loaded => loaded.Key == peer.Key);
+            if (!await ReplacePeerAsync(connection, former, peer, snapshot, isOwned: peer.Key == activated))
                 return false;
         }
         await transaction.CommitAsync();
@@ -36,12 +38,11 @@ internal static class DataLossRecoveryStore
     }
 
     // The row keeps its write_seq, so that a peer that still runs and lost nothing sees a takeover, not a rollback.
-    private static async Task<bool> ReplacePeerAsync(NpgsqlConnection connection, LoadedPeer before, NewPeer renewed, bool isOwned)
+    private static async Task<bool> ReplacePeerAsync(NpgsqlConnection connection, LoadedPeer before, NewPeer renewed, EncodedSnapshot snapshot, bool isOwned)
     {
         PeerKey key = renewed.Key;
         long epoch = renewed.SnapshotIndex;
-        int chunks = SnapshotPointer.ChunksOf(renewed.SnapshotData.Length);
-        SnapshotPointer pointer = new(epoch, FirstSnapshotId, renewed.SnapshotIndex, renewed.SnapshotTerm, chunks, renewed.SnapshotData.Length);
+        SnapshotPointer pointer = snapshot.CreatePointer(epoch, FirstSnapshotId, renewed.SnapshotIndex, renewed.SnapshotTerm);
         await using (NpgsqlCommand replace = new(
             """
             UPDATE coordinator.peer SET
@@ -69,11 +70,8 @@ internal static class DataLossRecoveryStore
             clear.Parameters.With(key.Group).With(key.Peer.Value);
             await clear.ExecuteNonQueryAsync();
         }
-        for (int chunk = 0; chunk < chunks; chunk++)
-        {
-            await SnapshotChunkStore.WriteAsync(
-                connection, key, pointer.Epoch, pointer.Id, chunk, SnapshotChunkStore.Slice(renewed.SnapshotData, chunk));
-        }
+        for (int chunk = 0; chunk < pointer.Chunks; chunk++)
+            await SnapshotChunkStore.WriteAsync(connection, key, pointer.Epoch, pointer.Id, chunk, snapshot.Rows[chunk]);
         return true;
     }
 }

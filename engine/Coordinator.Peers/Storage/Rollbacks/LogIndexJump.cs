@@ -55,11 +55,14 @@ internal static class LogIndexJump
         // Only a peer that has had other peers records their positions. This check spares larger groups a replay.
         if (loaded.Sightings.Count > 0 && (await database.ReadPositionsAsync(loaded.Key.Group, cancellationToken)).Peers.Count > 1)
             return loaded;
-        if (Plan(loaded, await database.ReadEarliestTimeAsync(cancellationToken)) is not { Snapshot: var (pointer, data) } jumped)
+        if (Plan(loaded, await database.ReadEarliestTimeAsync(cancellationToken)) is not { Snapshot: var (planned, data) } jumped)
             return loaded;
+
+        EncodedSnapshot snapshot = new(data);
+        SnapshotPointer pointer = snapshot.CreatePointer(planned.Epoch, planned.Id, planned.Index, planned.Term);
         bool isStored = true;
         for (int i = 0; isStored && i < pointer.Chunks; i++)
-            isStored = await database.WriteSnapshotChunkAsync(loaded.Key, pointer.Epoch, pointer.Id, i, SnapshotChunkStore.Slice(data, i), cancellationToken);
+            isStored = await database.WriteSnapshotChunkAsync(loaded.Key, pointer.Epoch, pointer.Id, i, snapshot.Rows[i], cancellationToken);
         PeerWrite write = new()
         {
             Key = jumped.Key,
@@ -76,7 +79,7 @@ internal static class LogIndexJump
             throw new IOException("The database did not confirm the new log index.");
         }
         await database.DeleteSnapshotsExceptAsync(loaded.Key, pointer, cancellationToken);
-        return jumped;
+        return jumped with { Snapshot = new StoredSnapshot(pointer, data) };
     }
 
     private static CoordinationState? ReplayIfAlone(LoadedPeer loaded)

@@ -56,11 +56,12 @@ internal static class ClusterBootstrapStore
                 nameof(peers));
         }
 
+        (NewPeer, EncodedSnapshot)[] encoded = EncodedSnapshot.OfPeers(peers);
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
         await TableLockDeadlockGuard.ShareAllAsync(connection);
         await RejectUnlessEmptyAsync(connection);
         await InsertAsync(connection, clusterId, groups);
-        await PeerRowStore.InsertAsync(connection, peers);
+        await PeerRowStore.InsertAsync(connection, encoded);
 
         if (silo is not null)
         {

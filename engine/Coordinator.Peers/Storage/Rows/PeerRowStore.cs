@@ -30,6 +30,7 @@ internal static class PeerRowStore
     public static async Task<bool> AddAsync(
         NpgsqlConnection connection, NewPeer peer, PeerAddition? addition, ClusterJoinRecord? joins = null)
     {
+        EncodedSnapshot snapshot = new(peer.SnapshotData);
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
         if (joins is not null)
         {
@@ -37,7 +38,7 @@ internal static class PeerRowStore
             await DatabaseOwnerStore.WriteBootstrapAsync(connection, joins.Silo);
         }
 
-        if (!await TryInsertAsync(connection, peer))
+        if (!await TryInsertAsync(connection, peer, snapshot))
         {
             await transaction.RollbackAsync();
             throw new PeerExistsException(peer.Key, (await PeerRow.ReadAsync(connection, peer.Key))?.StorageId);
@@ -54,11 +55,11 @@ internal static class PeerRowStore
 
     // The primary key rejects another row of the first generation, also one that is inserted concurrently. A row of a
     // later generation was therefore committed before this insert, and the count sees it.
-    private static async Task<bool> TryInsertAsync(NpgsqlConnection connection, NewPeer peer)
+    private static async Task<bool> TryInsertAsync(NpgsqlConnection connection, NewPeer peer, EncodedSnapshot snapshot)
     {
         try
         {
-            await InsertAsync(connection, [peer]);
+            await InsertAsync(connection, [(peer, snapshot)]);
         }
         catch (PostgresException e) when (e is { SqlState: PostgresErrorCodes.UniqueViolation, TableName: "peer" })
         {
@@ -127,26 +128,23 @@ internal static class PeerRowStore
         await command.ExecuteNonQueryAsync();
     }
 
-    public static async Task InsertAsync(NpgsqlConnection connection, IReadOnlyCollection<NewPeer> peers)
+    public static async Task InsertAsync(NpgsqlConnection connection, IEnumerable<(NewPeer, EncodedSnapshot)> peers)
     {
-        foreach (NewPeer[] some in peers.Chunk(PeersPerBatch))
+        foreach ((NewPeer, EncodedSnapshot)[] some in peers.Chunk(PeersPerBatch))
         {
             await using var batch = new NpgsqlBatch(connection);
-            foreach (NewPeer peer in some)
+            foreach ((NewPeer peer, EncodedSnapshot snapshot) in some)
             {
-                Insert(batch, peer);
+                Insert(batch, peer, snapshot);
             }
 
             await batch.ExecuteNonQueryAsync();
         }
     }
 
-    private static void Insert(NpgsqlBatch batch, NewPeer peer)
+    private static void Insert(NpgsqlBatch batch, NewPeer peer, EncodedSnapshot snapshot)
     {
-        int chunks = SnapshotPointer.ChunksOf(peer.SnapshotData.Length);
-        var pointer = new SnapshotPointer(
-            FirstEpoch, FirstSnapshotId, peer.SnapshotIndex, peer.SnapshotTerm, chunks,
-            peer.SnapshotData.Length);
+        SnapshotPointer pointer = snapshot.CreatePointer(FirstEpoch, FirstSnapshotId, peer.SnapshotIndex, peer.SnapshotTerm);
         var command = new NpgsqlBatchCommand(
             """
             INSERT INTO coordinator.peer (
@@ -165,11 +163,10 @@ internal static class PeerRowStore
             .With(pointer.Epoch).With(pointer.Id).With(pointer.Index).With(pointer.Term.Value)
             .With(pointer.Chunks).With(pointer.Bytes).With(RowChecksums.Snapshot(peer.Key, pointer));
         batch.BatchCommands.Add(command);
-        for (int chunk = 0; chunk < chunks; chunk++)
+        for (int chunk = 0; chunk < pointer.Chunks; chunk++)
         {
             var write = new NpgsqlBatchCommand(SnapshotChunkStore.WriteSql);
-            SnapshotChunkStore.AddParameters(
-                write.Parameters, peer.Key, pointer.Epoch, pointer.Id, chunk, SnapshotChunkStore.Slice(peer.SnapshotData, chunk));
+            SnapshotChunkStore.AddParameters(write.Parameters, peer.Key, pointer.Epoch, pointer.Id, chunk, snapshot.Rows[chunk]);
             batch.BatchCommands.Add(write);
         }
     }
