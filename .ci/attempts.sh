@@ -1,8 +1,8 @@
-# Runs tests for .ci/run, and repeats those whose failure a stalled machine can explain. Needs results.sh and $results.
+# Runs tests for .ci/run, and repeats those for which repeat_reason gives a reason. Needs results.sh and $results.
 
 # The seconds that all repeated availability tests of a run share. No attempt starts after they are used up.
 allowance=600
-passed=0 skipped=0 failed= reports=
+passed=0 skipped=0 failed= reports= repeats=
 
 # Runs tests and writes the result files to the directory $1. Failed tests are evaluated later from those files, so only
 # another error fails the function. A run without progress is aborted, and its output names the tests that hang.
@@ -23,9 +23,11 @@ count() {
 without() { comm -23 <(grep . <<<"$1" | sort -u) <(sort -u <<<"$2"); }
 
 # Runs the tests that the remaining arguments select, under the name $1. $2 is the category whose tests are repeated:
-# Processes allows two attempts, and Availability allows three within the allowance.
+# Processes allows two attempts, and Availability allows three within the allowance. Only one can follow a timeout.
 run_tests() {
   local name=$1 category=$2 folder=$results/$1 attempts=2 number=1 code=0 pending final= failures test executed startedAt
+  local reason ran
+  local -A reasons=() timed_out=()
   shift 2
   [ "$category" != Availability ] || attempts=3
   rm -rf "$folder"
@@ -37,14 +39,17 @@ run_tests() {
   while true; do
     failures=$(tests_that Failed "$folder/$number"/*.trx)
     pending=
-    if [ -n "$failures" ]; then
-      while read -r test; do
-        reports+="Attempt $number failed in $name: $test"$'\n'"$(failure_of "$test" "$folder/$number"/*.trx)"$'\n'
-      done <<<"$failures"
-      if ((number < attempts)) && [[ $category != Availability || $allowance -gt 0 ]]; then
-        pending=$(retryable "$folder/$number"/*.trx <<<"$failures")
-      fi
-    fi
+    while read -r test; do
+      reports+="Attempt $number failed in $name: $test"$'\n'"$(failure_of "$test" "$folder/$number"/*.trx)"$'\n'
+      ((number < attempts)) && [[ $category != Availability || $allowance -gt 0 ]] || continue
+      reason=$(repeat_reason "$test" "$folder/$number"/*.trx)
+      case $reason in
+        stall:*) ;;
+        timeout:*) [ -z "${timed_out[$test]:-}" ] || continue; timed_out[$test]=yes ;;
+        *) continue ;;
+      esac
+      reasons[$test]=$reason pending+=${pending:+$'\n'}$test
+    done < <(grep . <<<"$failures")
     final+=$'\n'$(without "$failures" "$pending")
     [ -n "$pending" ] || break
 
@@ -52,7 +57,11 @@ run_tests() {
     attempt "$folder/$number" --no-build --filter "($(filter_of <<<"$pending"))&Category=$category" -- xUnit.MaxParallelThreads=1 || code=1
     [ "$category" != Availability ] || allowance=$((allowance - SECONDS + startedAt))
     # A test outside the category did not run again.
-    final+=$'\n'$(without "$pending" "$(tests_that '\(Passed\|Failed\)' "$folder/$number"/*.trx)")
+    ran=$(tests_that '\(Passed\|Failed\)' "$folder/$number"/*.trx)
+    final+=$'\n'$(without "$pending" "$ran")
+    while read -r test; do
+      ! grep -qxF -- "$test" <<<"$ran" || repeats+="  $name, attempt $number: ${test//&quot;/\"} (${reasons[$test]})"$'\n'
+    done <<<"$pending"
   done
 
   final=$(without "$final" "")

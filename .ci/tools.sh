@@ -6,10 +6,11 @@ have_postgres() {
 
 # Installs a package. RUNLEVEL=1 prevents it from starting its services.
 install() {
-  local sudo=()
+  local sudo=() apt=(apt-get -q -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300)
   [ "$(id -u)" -eq 0 ] || sudo=(sudo -n)
-  "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q update &&
-    "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get -q install -y --no-install-recommends "$1"
+  "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive "${apt[@]}" update
+  # An unrelated package source can fail the update, so only the installation decides.
+  "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 "${apt[@]}" install -y --no-install-recommends "$1"
 }
 
 # Installs Helm from conda-forge, because Debian has no package for it.
@@ -19,31 +20,26 @@ install_helm() {
   PATH+=:$folder/bin
 }
 
+# Reports that the program $1 is missing, which $2 needs. Fails in CI, where a skipped test would go unnoticed.
+unavailable() {
+  if [ "${CI:-}" = true ]; then
+    echo "$1 is not installed and could not be installed. With CI=true, the run fails instead of skipping $2." >&2
+    return 1
+  fi
+  echo "$1 is not installed and could not be installed. Skipping $2." >&2
+}
+
 install_tools() {
-  local tool
-  if ! have_postgres && ! install postgresql; then
-    echo "PostgreSQL is not installed and could not be installed." >&2
-  fi
+  local tool code=0
+  have_postgres || install postgresql || unavailable PostgreSQL "its installation" || code=1
+  command -v helm >/dev/null || install_helm || unavailable Helm "the tests that render the chart" || code=1
 
-  if ! command -v chromium >/dev/null && ! install chromium; then
-    echo "Chromium is not installed and could not be installed. Skipping the console tests." >&2
-  fi
-
-  if ! PATH=$PATH:/usr/sbin command -v pgbouncer >/dev/null && ! install pgbouncer; then
-    echo "PgBouncer is not installed and could not be installed. Skipping the pooler tests." >&2
-  fi
-
-  if ! command -v helm >/dev/null && ! install_helm; then
-    echo "Helm is not installed and could not be installed with micromamba. Skipping the tests that render the chart." >&2
-  fi
-
-  for tool in python3:python3 node:nodejs npm:npm ip:iproute2 nft:nftables; do
-    if ! PATH=$PATH:/usr/sbin command -v "${tool%:*}" >/dev/null && ! install "${tool#*:}"; then
-      echo "${tool%:*} is not installed and could not be installed. Skipping the tests that use it." >&2
-    fi
+  for tool in chromium:chromium pgbouncer:pgbouncer python3:python3 node:nodejs npm:npm ip:iproute2 nft:nftables; do
+    PATH=$PATH:/usr/sbin command -v "${tool%:*}" >/dev/null || install "${tool#*:}" || unavailable "${tool%:*}" "the tests that use it" || code=1
   done
 
   if ! git cat-file -e 'd1c4002^{commit}' 2>/dev/null; then
     echo "This clone lacks the first release's commit. Skipping the tests that upgrade from it." >&2
   fi
+  return "$code"
 }

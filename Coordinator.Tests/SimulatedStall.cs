@@ -10,7 +10,11 @@ internal sealed class SimulatedStall : IDisposable
 {
     private static readonly TimeSpan Nap = TimeSpan.FromMilliseconds(20);
 
+    /// <summary>Shorter delays are the ordinary scheduling of a busy machine.</summary>
+    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(100);
+
     private readonly Lock _gate = new();
+    private readonly List<(long EndedAt, TimeSpan Length)> _pauses = [];
     private TimeSpan _longest;
     private long _wokenAt = Stopwatch.GetTimestamp();
     private volatile bool _isOver;
@@ -46,6 +50,20 @@ internal sealed class SimulatedStall : IDisposable
         }
     }
 
+    /// <summary>Returns the largest sum of the pauses that ended within any one period of the given length.</summary>
+    public TimeSpan LongestTotalWithin(TimeSpan period)
+    {
+        lock (_gate)
+        {
+            // The caller can resume before the measuring thread does.
+            Woken();
+            return _pauses.Select(last => TotalUntil(last.EndedAt)).DefaultIfEmpty().Max();
+        }
+
+        TimeSpan TotalUntil(long end) => TimeSpan.FromTicks(
+            _pauses.Where(pause => pause.EndedAt <= end && Stopwatch.GetElapsedTime(pause.EndedAt, end) < period).Sum(pause => pause.Length.Ticks));
+    }
+
     public void Dispose() => _isOver = true;
 
     private void Woken()
@@ -53,7 +71,11 @@ internal sealed class SimulatedStall : IDisposable
         lock (_gate)
         {
             _longest = Longest;
-            _wokenAt = Stopwatch.GetTimestamp();
+            long now = Stopwatch.GetTimestamp();
+            TimeSpan pause = Stopwatch.GetElapsedTime(_wokenAt, now) - Nap;
+            if (pause >= MinPause)
+                _pauses.Add((now, pause));
+            _wokenAt = now;
         }
     }
 }

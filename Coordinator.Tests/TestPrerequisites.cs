@@ -1,4 +1,5 @@
 using Coordinator.Peers.Startup;
+using Coordinator.Tests.Architecture;
 using Coordinator.Tests.Guarantees.Deployments;
 using Coordinator.Tests.Postgres;
 using Xunit.Sdk;
@@ -12,12 +13,13 @@ internal static class TestPrerequisites
     /// Reports the tests that this operating system cannot run as skipped, and obtains PostgreSQL if a test needs it.
     /// If PostgreSQL is unavailable, one test fails with the explanation, and no test runs.
     /// </summary>
-    /// <returns>The tests to run, without the <see cref="DeploymentExclusions"/>.</returns>
+    /// <returns>The tests to run, without <see cref="DeploymentExclusions"/> and unrequested samples.</returns>
     public static async Task<IXunitTestCase[]> CheckAsync(
         IEnumerable<IXunitTestCase> tests, IMessageBus messages, RunSummary summary, CancellationTokenSource cancellation)
     {
         ILookup<bool, IXunitTestCase> canRun = tests
             .Where(test => !DeploymentExclusions.Excludes(ClassOf(test), test.Method.Name))
+            .Where(test => ClassOf(test) != typeof(FailureSamples) || FailureSamples.AreRequested)
             .ToLookup(test => OperatingSystem.IsLinux() || !NeedsLinux(test));
         foreach (IXunitTestCase test in canRun[false])
             await ReportAsync(test, "This test requires Linux.", new ExceptionAggregator());

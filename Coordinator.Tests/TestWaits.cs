@@ -10,7 +10,11 @@ namespace Coordinator.Tests;
 /// </summary>
 internal static class TestWaits
 {
+    private const string TimedOut = "Timed out waiting for this condition: ";
+
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(2);
+
+    public static bool IsTimeout(Exception failure) => failure is TimeoutException || failure.Message.StartsWith(TimedOut, StringComparison.Ordinal);
 
     public static Task UntilAsync(Func<bool> condition, [CallerArgumentExpression(nameof(condition))] string description = "") =>
         UntilAsync(condition, () => description);
@@ -27,7 +31,7 @@ internal static class TestWaits
         for (int delayMs = 1; !await condition(); delayMs = Math.Min(2 * delayMs, 20))
         {
             if (Stopwatch.GetElapsedTime(startedAt) > Limit)
-                throw FailException.ForFailure($"Timed out waiting for this condition: {describe()}");
+                throw FailException.ForFailure(TimedOut + describe());
             await Task.Delay(delayMs);
         }
     }

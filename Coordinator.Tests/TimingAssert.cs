@@ -1,8 +1,8 @@
 namespace Coordinator.Tests;
 
 /// <summary>
-/// Asserts a condition that a stalled machine can violate, such as "no request timed out". The failure is a timeout,
-/// which <c>.ci/run</c> retries in a process or availability test. Never use it for a safety condition.
+/// Asserts that a deadline was met, such as "no request timed out". The failure is a timeout, which <c>.ci/run</c>
+/// repeats once. Never use it for a safety condition, and use <see cref="HealthyHolderAssert"/> for a lost lock.
 /// </summary>
 internal static class TimingAssert
 {

@@ -18,36 +18,42 @@ public sealed class AttemptsTests
             none) return ;;
             pass) outcome=Passed counters='passed="1" failed="0"' ;;
             violation) message='Assert.Equal() Failure' ;;
-            stall) SECONDS=$((SECONDS + 600)) ;;
+            *stall) message='Coordinator.Tests.MachineStallException : The machine stalled for 9 s.' ;;
           esac
+          [ $next != long-stall ] || SECONDS=$((SECONDS + 600))
           mkdir -p "$6"
-          printf '%s\n' "<UnitTestResult testName=\"a\" outcome=\"$outcome\">" "<ErrorInfo>$message</ErrorInfo>" \
+          printf '%s\n' "<UnitTestResult testName=\"a\" outcome=\"$outcome\">" "<Message>$message</Message>" "</UnitTestResult>" \
             "<Counters total=\"1\" executed=\"1\" $counters />" >"$6/a.trx"
           [ $outcome = Passed ]
         }
         run_tests stage "$0"
-        echo "$? $runs $(grep -c ^Attempt <<<"$reports") $passed"
+        echo "$? $runs $(grep -c ^Attempt <<<"$reports") $(grep -cE '^  stage, attempt .: a \((timeout|stall): ' <<<"$repeats") $passed"
         rm -r "$results"
         """;
 
     [Theory]
     [InlineData("Availability", "pass", true)]
-    [InlineData("Availability", "timeout timeout pass", true)]
-    [InlineData("Availability", "timeout timeout timeout", false)]
-    [InlineData("Availability", "timeout stall", false)]
+    [InlineData("Availability", "timeout pass", true)]
+    [InlineData("Availability", "timeout timeout", false)]
+    [InlineData("Availability", "stall timeout pass", true)]
+    [InlineData("Availability", "timeout stall pass", true)]
+    [InlineData("Availability", "stall stall stall", false)]
+    [InlineData("Availability", "timeout long-stall", false)]
     [InlineData("Availability", "timeout violation", false)]
     [InlineData("Availability", "violation", false)]
     [InlineData("Processes", "timeout pass", true)]
     [InlineData("Processes", "timeout timeout", false)]
+    [InlineData("Processes", "stall stall", false)]
     [InlineData("Processes", "timeout none", false)]
     [InlineData("Processes", "none", false)]
-    public async Task A_test_gets_exactly_these_attempts_and_each_failure_is_reported(string category, string outcomes, bool passes)
+    public async Task A_test_gets_exactly_these_attempts_and_each_failure_and_repeat_is_reported(string category, string outcomes, bool passes)
     {
         string[] attempts = outcomes.Split(' '), arguments = ["-c", Script, category, $"{outcomes} pass"];
 
         using Process bash = Process.Start(new ProcessStartInfo("bash", arguments) { WorkingDirectory = RepositoryRoot.Path, RedirectStandardOutput = true })!;
 
         int failures = attempts.Count(outcome => outcome is not ("pass" or "none"));
-        Assert.Equal($"{(passes ? 0 : 1)} {attempts.Length} {failures} {(passes ? 1 : 0)}\n", await bash.StandardOutput.ReadToEndAsync());
+        int repeats = attempts.Skip(1).Count(outcome => outcome != "none");
+        Assert.Equal($"{(passes ? 0 : 1)} {attempts.Length} {failures} {repeats} {(passes ? 1 : 0)}\n", await bash.StandardOutput.ReadToEndAsync());
     }
 }

@@ -36,6 +36,7 @@ public sealed class FailureMatrixTests(ITestOutputHelper output)
             Path.Combine(SiloProcess.FolderOf("Coordinator.Benchmarks"), "Coordinator.Benchmarks.dll"), "matrix", .. selection,
             "--binaries", SiloProcess.ProgramFolder, "--limit", "120",
         ];
+        using HealthyHolderAssert holders = new();
         using Process matrix = Process.Start(new ProcessStartInfo("dotnet", arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
         string report = string.Concat(await Task.WhenAll(matrix.StandardOutput.ReadToEndAsync(), matrix.StandardError.ReadToEndAsync()));
         await matrix.WaitForExitAsync();
@@ -43,7 +44,7 @@ public sealed class FailureMatrixTests(ITestOutputHelper output)
         output.WriteLine(report);
         if (matrix.ExitCode == SafetyViolation)
             throw new SafetyViolationException(report);
-        TimingAssert.True(matrix.ExitCode != LostLock, report);
+        holders.Kept(matrix.ExitCode != LostLock, $"A healthy client lost its lock.\n{report}");
         Assert.True(matrix.ExitCode == 0, report);
     }
 }

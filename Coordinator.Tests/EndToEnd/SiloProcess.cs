@@ -131,7 +131,9 @@ internal sealed class SiloProcess : IAsyncDisposable
             await Task.Delay(20, CancellationToken.None);
         }
 
-        throw new InvalidOperationException($"The silo did not get ready. It wrote:\n{Output}");
+        if (_process.HasExited)
+            throw new InvalidOperationException($"The silo exited before it was ready. It wrote:\n{Output}");
+        throw new TimeoutException($"The silo did not get ready. It wrote:\n{Output}");
     }
 
     /// <summary>
@@ -175,7 +177,7 @@ internal sealed class SiloProcess : IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            throw new InvalidOperationException($"The silo did not write \"{text}\", but:\n{Output}");
+            throw new TimeoutException($"The silo did not write \"{text}\", but:\n{Output}");
         }
     }
 

@@ -4,10 +4,10 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Guarantees;
 
 /// <summary>
-/// Checks each guarantee of docs/reference/guarantees.md across one failure, with two clients of any host. A lost
-/// session is reported as a timeout, because a stalled machine can cause it. A wrong result fails an assertion.
+/// Checks each guarantee of docs/reference/guarantees.md across one failure, with two clients of any host.
 /// </summary>
-internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorClient second)
+/// <param name="sessionTtl">The TTL of both clients, or null if they use the default.</param>
+internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorClient second, TimeSpan? sessionTtl = null)
 {
     private const string EndOfWatch = "end";
     private const int ConcurrentWriters = 4;
@@ -31,6 +31,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
     /// <param name="repairAsync">Ends a lasting failure. The holder must have renewed its session before that.</param>
     public async Task RunAsync(Func<Task> failAsync, Func<Task>? repairAsync = null)
     {
+        using HealthyHolderAssert holders = new(sessionTtl);
         ConfigRevision start = await WriteAsync();
         Task<List<string>> openWatch = WatchAsync(second, start.Revision);
         _background.Add(openWatch);
@@ -47,16 +48,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         _background.AddRange(early, late);
         await UntilWaitingAsync(2);
 
-        Task writers = StartWriters();
-        await WriteDuringAsync(failAsync);
-        if (repairAsync is not null)
-        {
-            DateTimeOffset renewed = held.ValidUntil + TimeSpan.FromSeconds(1);
-            await UntilAsync(() => held.ValidUntil > renewed || !held.IsHeld);
-            await WriteDuringAsync(repairAsync);
-        }
-        _hasRecovered = true;
-        await writers;
+        await holders.KeptDuringAsync(() => held.IsHeld && AreWaitersAlive(), () => FailAndRepairAsync(held, failAsync, repairAsync));
 
         await AssertEachWriteIsWatchedOnceAsync(openWatch, start.Revision);
         Assert.False(await TryRunAsync(second, run, ErrorCode.RunAlreadyStarted));
@@ -64,7 +56,7 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         // Query the server, because a handle does not show that its lock was granted again.
         HoldingDescription? description = await second.Locks.DescribeAsync(LockName);
         await using LockHandle? rival = await second.Locks.TryAcquireAsync(LockName);
-        TimingAssert.True(held.IsHeld, "A healthy holder lost its lock.");
+        holders.Kept(held.IsHeld);
         Assert.Null(rival);
         Assert.NotNull(description);
         Assert.Equal(held.FencingToken, Assert.Single(description.Holders).FencingToken);
@@ -81,8 +73,24 @@ internal sealed class GuaranteesScenario(CoordinatorClient first, CoordinatorCli
         await using LockHandle last = await late.WaitAsync(WaitTimeout);
         Assert.True(next.FencingToken < last.FencingToken);
 
-        void RequireWaiters() => TimingAssert.True(
-            !earlySession.LostToken.IsCancellationRequested && !lateSession.LostToken.IsCancellationRequested, "A healthy waiter lost its session.");
+        bool AreWaitersAlive() => !earlySession.LostToken.IsCancellationRequested && !lateSession.LostToken.IsCancellationRequested;
+
+        void RequireWaiters() => holders.Kept(AreWaitersAlive(), "A healthy waiter lost its session.");
+    }
+
+    private async Task FailAndRepairAsync(LockHandle held, Func<Task> failAsync, Func<Task>? repairAsync)
+    {
+        Task writers = StartWriters();
+        await WriteDuringAsync(failAsync);
+        if (repairAsync is not null)
+        {
+            DateTimeOffset renewed = held.ValidUntil + TimeSpan.FromSeconds(1);
+            await UntilAsync(() => held.ValidUntil > renewed || !held.IsHeld);
+            await WriteDuringAsync(repairAsync);
+        }
+
+        _hasRecovered = true;
+        await writers;
     }
 
     /// <summary>Waits for the lock, and asserts that the former holder no longer believes that it holds it.</summary>

@@ -22,16 +22,17 @@ public sealed class InstanceAvailabilityTests(PostgresServer server) : InApplica
         string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString;
         IHost primary = await StartReadyAsync(connections, through), standby = await StartReadyAsync(connections, through);
         IHost survivor = await StartReadyAsync(connections);
+        using HealthyHolderAssert holders = new();
         await using LockHandle held = await Of(survivor).Locks.AcquireAsync("orders", WaitTimeout);
 
         await database.DisposeAsync();
 
-        await AssertKeptAsync(survivor, held);
+        await holders.KeptDuringAsync(() => held.IsHeld, () => WriteAndRenewAsync(survivor, held));
         await UntilAsync(() => InApplicationTakeoverTests.ListsFailure(survivor));
         await using PostgresProxy back = new(Server.SocketPath, database.Port);
         await Task.WhenAll(UntilServedAsync(primary), UntilServedAsync(standby));
         await using LockHandle? rival = await Of(primary).Locks.TryAcquireAsync("orders");
-        TimingAssert.True(held.IsHeld, "A healthy holder lost its lock.");
+        holders.Kept(held.IsHeld);
         Assert.Null(rival);
         await StopAsync(primary);
         await StopAsync(standby);
@@ -44,6 +45,7 @@ public sealed class InstanceAvailabilityTests(PostgresServer server) : InApplica
     {
         await StartReadyAsync(connections, $"{ConnectionString};Application Name=broken");
         IHost survivor = await StartReadyAsync(connections);
+        using HealthyHolderAssert holders = new();
         await using LockHandle held = await Of(survivor).Locks.AcquireAsync("orders", WaitTimeout);
 
         await ExecuteAsync(
@@ -53,15 +55,14 @@ public sealed class InstanceAvailabilityTests(PostgresServer server) : InApplica
             FOR EACH ROW WHEN (current_setting('application_name') = 'broken') EXECUTE FUNCTION reject()
             """);
 
-        await AssertKeptAsync(survivor, held);
+        await holders.KeptDuringAsync(() => held.IsHeld, () => WriteAndRenewAsync(survivor, held));
     }
 
-    private static async Task AssertKeptAsync(IHost holder, LockHandle held)
+    private static async Task WriteAndRenewAsync(IHost holder, LockHandle held)
     {
         DateTimeOffset renewed = held.ValidUntil + TimeSpan.FromSeconds(1);
         await Of(holder).Configuration.PutAsync("a", "after");
         await UntilAsync(() => held.ValidUntil > renewed || !held.IsHeld);
-        TimingAssert.True(held.IsHeld, "A healthy holder lost its lock.");
     }
 
     private static async Task UntilServedAsync(IHost instance)

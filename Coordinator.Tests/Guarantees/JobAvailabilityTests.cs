@@ -22,6 +22,8 @@ public sealed class JobAvailabilityTests(PostgresServer server) : InApplicationT
     internal const string Program = "job-with-own-session";
     private const string Job = "shop/report";
 
+    private static readonly TimeSpan JobTtl = TimeSpan.FromMinutes(3);
+
     private readonly Runs _runs = new();
 
     [Theory]
@@ -36,6 +38,7 @@ public sealed class JobAvailabilityTests(PostgresServer server) : InApplicationT
         await RequestRunAsync(Of(primary), "first");
         IHost other = await StartAsync(CreateBuilder(through, Folder, $"{connections}", _runs, "second"));
         await RequestRunAsync(Of(other), "second");
+        using HealthyHolderAssert holders = new(JobTtl, interruption: new CoordinatorClientOptions().SessionTtl);
         JobRun[] runs = [await _runs.NextAsync(), await _runs.NextAsync()];
         await using LockHandle ordinary = await Of(other).Locks.AcquireAsync("shop/orders", WaitTimeout);
 
@@ -49,7 +52,7 @@ public sealed class JobAvailabilityTests(PostgresServer server) : InApplicationT
             await using PostgresProxy again = new(standby.SocketPath, address.Port);
             DateTimeOffset[] before = [.. runs.Select(run => run.ValidUntil + TimeSpan.FromSeconds(1))];
             await UntilAsync(() => runs.Zip(before).All(run => run.First.ValidUntil > run.Second || !run.First.IsHeld));
-            TimingAssert.True(runs.All(run => run.IsHeld), "A healthy run lost its lock.");
+            holders.Kept(runs.All(run => run.IsHeld), "A healthy run lost its lock.");
             _runs.Finish.SetResult();
 
             foreach (JobRun run in runs)
@@ -123,7 +126,7 @@ public sealed class JobAvailabilityTests(PostgresServer server) : InApplicationT
     {
         HostApplicationBuilder builder = GuaranteesPrograms.CreateBuilder(connectionString, folder, connections);
         builder.Services.AddSingleton(runs).AddScheduledJob<Report>($"{Job}/{job}", options =>
-            (options.Schedule, options.OnLostRun, options.SessionTtl) = ("@manual", LostRun.StartAgain, ttl ?? TimeSpan.FromMinutes(3)));
+            (options.Schedule, options.OnLostRun, options.SessionTtl) = ("@manual", LostRun.StartAgain, ttl ?? JobTtl));
         return builder;
     }
 

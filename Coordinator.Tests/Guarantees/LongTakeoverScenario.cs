@@ -14,6 +14,7 @@ internal static class LongTakeoverScenario
     public static async Task RunAsync(ApplicationDeployment deployment)
     {
         CoordinatorClient first = await deployment.ConnectAsync(), second = await deployment.ConnectAsync();
+        using HealthyHolderAssert holders = new();
         await using LockHandle one = await first.Locks.AcquireAsync("shop/first", WaitTimeout);
         await using LockHandle other = await second.Locks.AcquireAsync("shop/second", WaitTimeout);
 
@@ -26,13 +27,13 @@ internal static class LongTakeoverScenario
             await deployment.SignalLeaderAsync(UnixSignal.Kill);
             waiting = first.Locks.AcquireAsync("shop/served", WaitTimeout);
             await Task.Delay(new CoordinatorClientOptions().SessionTtl * 1.2);
-            TimingAssert.True(one.IsHeld && other.IsHeld, "A healthy holder lost its lock.");
+            holders.Kept(one.IsHeld && other.IsHeld);
             Assert.False(waiting.IsCompleted, "The takeover has ended although the state could not be loaded.");
         }
 
         await using LockHandle served = await waiting;
         await using LockHandle? firstRival = await second.Locks.TryAcquireAsync("shop/first"), secondRival = await first.Locks.TryAcquireAsync("shop/second");
-        TimingAssert.True(one.IsHeld && other.IsHeld, "A healthy holder lost its lock.");
+        holders.Kept(one.IsHeld && other.IsHeld);
         Assert.Null(firstRival);
         Assert.Null(secondRival);
     }

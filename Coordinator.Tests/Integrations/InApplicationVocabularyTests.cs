@@ -32,6 +32,7 @@ public sealed partial class InApplicationVocabularyTests(PostgresServer server, 
     : InApplicationTest(server), IClassFixture<ChromiumFixture>, IDisposable
 {
     internal const string Program = "observed-instance";
+    private const int LostLockExitCode = 137;
 
     private static readonly string[] Views =
     [
@@ -97,8 +98,10 @@ public sealed partial class InApplicationVocabularyTests(PostgresServer server, 
         first.Process.Write("stop");
         await first.Exited.WaitAsync(WaitTimeout);
         await UntilAsync(() => IsHealthyAsync(second));
-        // The only instance serves this command, which must keep its lock when that instance is killed.
-        using Process holder = Coordctl.Start("lock", "migrations", "--", "sh", "-c", "echo held; read line");
+        // The only instance serves this command, which must keep its lock when that instance is killed. The
+        // database then stays down while the test reads the console, which can outlast the default TTL.
+        using HealthyHolderAssert holders = new(TimeSpan.FromMinutes(5));
+        using Process holder = Coordctl.Start("lock", "migrations", "--ttl", "5m", "--", "sh", "-c", "echo held; read line");
         Assert.Equal("held", await holder.StandardOutput.ReadLineAsync().WaitAsync(WaitTimeout));
         Instance third = await StartInstanceAsync(mode), fourth = await StartInstanceAsync(mode);
         await ObserveAsync(third, running: 3);
@@ -121,7 +124,8 @@ public sealed partial class InApplicationVocabularyTests(PostgresServer server, 
         await holder.StandardInput.WriteLineAsync();
         Record("coordctl lock", await holder.StandardError.ReadToEndAsync().WaitAsync(WaitTimeout));
         await holder.WaitForExitAsync();
-        TimingAssert.True(holder.ExitCode == 0, "The command lost its lock.");
+        holders.Kept(holder.ExitCode != LostLockExitCode, "The command lost its lock.");
+        Assert.Equal(0, holder.ExitCode);
         Assert.Contains("released", await RunAsync(0, "held", "migrations"), StringComparison.Ordinal);
     }
 

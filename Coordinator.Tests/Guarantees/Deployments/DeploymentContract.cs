@@ -15,6 +15,8 @@ namespace Coordinator.Tests.Guarantees.Deployments;
 [Trait("Category", "Processes")]
 public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputHelper output) : IClassFixture<DeploymentFixture>
 {
+    private static readonly TimeSpan OutageTtl = TimeSpan.FromMinutes(2);
+
     [Fact]
     public Task The_leader_stops() => TakeOverAsync(deployment => deployment.SignalLeaderAsync(UnixSignal.Terminate));
 
@@ -32,7 +34,7 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
 
     [Fact]
     public Task All_databases_crash() => RunAsync(async deployment =>
-        await new GuaranteesScenario(await deployment.ConnectAsync(OutlastOutage), await deployment.ConnectAsync(OutlastOutage)).RunAsync(async () =>
+        await new GuaranteesScenario(await deployment.ConnectAsync(OutlastOutage), await deployment.ConnectAsync(OutlastOutage), OutageTtl).RunAsync(async () =>
         {
             await Task.WhenAll(deployment.Databases.Select(database => database.KillAsync()));
             await deployment.RepairAsync();
@@ -61,7 +63,7 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
     internal static DeploymentKind KindOf(Type tests) => Enum.Parse<DeploymentKind>(tests.Name);
 
     /// <summary>No deployment promises to end a total outage within the default TTL.</summary>
-    private static void OutlastOutage(CoordinatorClientOptions options) => options.SessionTtl = options.RequestTimeout = TimeSpan.FromMinutes(2);
+    private static void OutlastOutage(CoordinatorClientOptions options) => options.SessionTtl = options.RequestTimeout = OutageTtl;
 
     /// <summary>Requires that clients with default options keep their locks, and that no request fails.</summary>
     private Task TakeOverAsync(Func<Deployment, Task> failAsync) => RunAsync(async deployment =>
@@ -69,7 +71,7 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
             .RunAsync(() => failAsync(deployment), deployment.RepairAsync));
 
     private Task RestartAsync(Func<Deployment, Task> meanwhileAsync) => RunAsync(deployment =>
-        new GuaranteesScenario(deployment.ConnectRemotely(OutlastOutage), deployment.ConnectRemotely(OutlastOutage)).RunAsync(async () =>
+        new GuaranteesScenario(deployment.ConnectRemotely(OutlastOutage), deployment.ConnectRemotely(OutlastOutage), OutageTtl).RunAsync(async () =>
         {
             await deployment.KillProcessesAsync();
             await meanwhileAsync(deployment);
