@@ -46,7 +46,7 @@ public sealed class PostgresServer : IAsyncLifetime
 
     public string SocketPath => Path.Combine(_folder, ".s.PGSQL.5432");
 
-    private string DataFolder => Path.Combine(_folder, "data");
+    public string DataFolder => Path.Combine(_folder, "data");
 
     public async Task InitializeAsync()
     {

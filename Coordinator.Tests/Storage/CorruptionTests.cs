@@ -3,6 +3,7 @@ using Coordinator.Peers.Storage;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Storage;
 
@@ -76,6 +77,22 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
         Assert.Equal(
             new ActivationResult.Corrupt("table log, peer 1/2, index 11: checksum mismatch"),
             await database.ActivateAsync(Key(2), "test", CancellationToken.None));
+    }
+
+    [Fact]
+    public async Task Checking_a_quarantined_peer_again_verifies_only_intact_rows_and_keeps_the_epoch()
+    {
+        PeerDatabase database = await OpenBootstrappedAsync();
+        LoadedPeer intact = await ActivateAsync(database, 1);
+        await ExecuteAsync("UPDATE coordinator.snapshot_chunk SET data = 'changed' WHERE peer_id = 2");
+
+        bool[] verified = await Task.WhenAll(CheckAsync(1), CheckAsync(2)).WaitAsync(WaitTimeout);
+
+        Assert.Equal([true, false], verified);
+        Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(intact)));
+
+        Task<bool> CheckAsync(long peer) =>
+            new UnprovenDamageMonitor(Key(peer), database, TimeProvider.System, NullLogger.Instance).WaitUntilVerifiedAsync(CancellationToken.None);
     }
 
     [Fact]

@@ -1,7 +1,9 @@
 using Coordinator.Client;
+using Coordinator.Peers.Storage;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Postgres;
 using Coordinator.Tests.Upgrade;
+using Npgsql;
 
 namespace Coordinator.Tests.Guarantees.Deployments;
 
@@ -14,6 +16,7 @@ internal abstract class Deployment : IAsyncDisposable
     private static readonly string[] DelayedFlushes = ["synchronous_commit=off", "wal_writer_delay=10s"];
 
     private readonly List<PostgresServer> _databases = [];
+    private readonly List<string> _databaseNames = [];
     private readonly List<CoordinatorClient> _clients = [];
 
     public IReadOnlyList<PostgresServer> Databases => _databases;
@@ -64,6 +67,17 @@ internal abstract class Deployment : IAsyncDisposable
 
     public abstract Task KillProcessesAsync();
 
+    /// <summary>Runs a script in every database.</summary>
+    public async Task ExecuteAsync(string sql)
+    {
+        foreach ((PostgresServer server, string name) in _databases.Zip(_databaseNames))
+        {
+            await using NpgsqlConnection connection = await server.ConnectAsync(name);
+            await using NpgsqlBatch script = connection.CreateScript(sql);
+            await script.ExecuteNonQueryAsync();
+        }
+    }
+
     public virtual Task KillFirstDatabaseAsync() => _databases[0].KillAsync();
 
     /// <summary>Starts or resumes the failed processes, and waits until they serve requests.</summary>
@@ -91,6 +105,7 @@ internal abstract class Deployment : IAsyncDisposable
             await server.InitializeAsync();
         _databases.Add(server);
         string name = await server.CreateDatabaseAsync();
+        _databaseNames.Add(name);
         await server.StopAsync();
         await server.StartAsync(DelayedFlushes);
         return name;

@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Postgres;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Guarantees.Deployments;
@@ -41,6 +42,11 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
         }));
 
     [Fact]
+    public Task All_database_disks_are_full() => RunAsync(async deployment =>
+        await new GuaranteesScenario(await deployment.ConnectAsync(OutlastOutage), await deployment.ConnectAsync(OutlastOutage), OutageTtl)
+            .RunAsync(() => Task.WhenAll(deployment.Databases.Select(FillDiskAsync))));
+
+    [Fact]
     public Task All_processes_are_killed() => RestartAsync(_ => Task.CompletedTask);
 
     /// <summary>Orleans servers pass this test only if their membership has moved out of the first database.</summary>
@@ -64,6 +70,14 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
 
     /// <summary>No deployment promises to end a total outage within the default TTL.</summary>
     private static void OutlastOutage(CoordinatorClientOptions options) => options.SessionTtl = options.RequestTimeout = OutageTtl;
+
+    /// <summary>The disk stays full for longer than the 15 s after which a read error counts as damage.</summary>
+    private static async Task FillDiskAsync(PostgresServer database)
+    {
+        await using FullDisk disk = new(database);
+        await disk.FillAsync();
+        await Task.Delay(TimeSpan.FromSeconds(18));
+    }
 
     /// <summary>Requires that clients with default options keep their locks, and that no request fails.</summary>
     private Task TakeOverAsync(Func<Deployment, Task> failAsync) => RunAsync(async deployment =>

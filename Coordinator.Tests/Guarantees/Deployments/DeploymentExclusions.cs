@@ -19,6 +19,10 @@ internal static class DeploymentExclusions
             [DatabasePerPeer, SharedDatabase, SingleServer, ClusterHost, EmbeddedHost, OwnSilos],
             "Only an application instance loads the state in a takeover."),
         (
+            [nameof(DeploymentContract.All_database_disks_are_full)],
+            [MixedDirect, MixedThroughDatabase],
+            "The previous release can mistake a full disk for damage."),
+        (
             [nameof(DeploymentContract.All_processes_restart_without_the_first_database)],
             [SharedDatabase, SingleServer, EmbeddedHost, Direct, ThroughDatabase, OwnSilos, MixedDirect, MixedThroughDatabase],
             "The deployment has only one database."),

@@ -22,6 +22,9 @@ internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence
     /// <inheritdoc cref="WitnessOptions.IsShared"/>
     public bool IsShared { get; init; }
 
+    /// <inheritdoc cref="Grains.Storage.ActivationResult.Corrupt.IsUnproven"/>
+    public bool HasUnprovenDamage { get; init; }
+
     /// <summary>The clocks after loading, or null if no recovery's grace period is running.</summary>
     public ReportClocks? Clocks { get; init; }
 }

@@ -50,9 +50,12 @@ internal static class PeerActivator
                         PeerHostLogMessages.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
                         break;
                     case ActivationResult.Corrupt corrupt:
-                        // The peer runs only to report the corrupt row, and must be replaced.
+                        // The peer runs only to report the corrupt row. Proven damage requires a replacement.
                         StorageEvidence evidence = new(reading.Known) { IsShared = options.IsShared };
-                        return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, reading.Marker);
+                        return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, reading.Marker)
+                        {
+                            HasUnprovenDamage = corrupt.IsUnproven,
+                        };
                     case ActivationResult.Missing:
                         throw new GroupStartException($"Store {key} was not found in its database.");
                     case var rejected:

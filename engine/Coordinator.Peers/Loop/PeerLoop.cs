@@ -67,6 +67,7 @@ public sealed class PeerLoop : IAsyncDisposable
     private readonly MessageCoalescer _outgoing;
     private readonly bool _isShared;
     private volatile bool _needsNewVerdict;
+    private volatile bool _isDamageRefuted;
     private int _requests;
     private int _messages;
     private int _tickQueued;
@@ -112,6 +113,8 @@ public sealed class PeerLoop : IAsyncDisposable
         // Opening a connection can need the thread pool, which might be starved by the time of the first read.
         if (IsAlone)
             database.ConnectForEpochReads(Key);
+        if (activated.HasUnprovenDamage)
+            _storage.BeginDamageChecks();
         // Subscribe last, because a tick can start the first turn immediately.
         _ticks.Follow(_replica, IsSelfContained, hasTicked: false);
         database.Outage.Changed += PostTick;
@@ -145,10 +148,10 @@ public sealed class PeerLoop : IAsyncDisposable
     internal bool RenewsStorage { get; init; }
 
     /// <summary>
-    /// Whether the peer has stopped after a database rollback and must be activated again to recover from the data
-    /// loss.
+    /// Whether the peer has stopped and must be activated again, to recover from a database rollback or because its
+    /// suspected damage was refuted.
     /// </summary>
-    internal bool IsToBeRenewed => _needsNewVerdict || (RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 });
+    internal bool IsToBeRenewed => _needsNewVerdict || _isDamageRefuted || (RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 });
 
     /// <summary>
     /// A callback that runs at the end of each loop iteration, after the peer's status is published. The callback may
@@ -316,6 +319,10 @@ public sealed class PeerLoop : IAsyncDisposable
             case PeerLoopInput.RolledBack rolledBack:
                 _replica.WentBack(rolledBack.Why);
                 break;
+            case PeerLoopInput.DamageRefuted:
+                _isDamageRefuted = true;
+                _leadershipChanged();
+                break;
             case PeerLoopInput.LostOnNewTimeline when _isShared:
                 _needsNewVerdict = true;
                 _leadershipChanged();
@@ -343,6 +350,9 @@ public sealed class PeerLoop : IAsyncDisposable
         _status = status.Service is ServiceState.Running or ServiceState.Suspended && Database.Outage.Problem is { } problem
             ? status with { Detail = problem }
             : status;
+        // A host that observes only the published status learns from this change that it must activate the peer again.
+        if (_isDamageRefuted)
+            _status = status with { Detail = "The stored data is readable again, and the store is reopening." };
         foreach ((CommandTicket ticket, long waitIndex) in effects.Queued)
             (ticket as AwaitableCommand)?.SetQueued(waitIndex);
         foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)

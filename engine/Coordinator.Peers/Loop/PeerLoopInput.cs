@@ -52,5 +52,8 @@ internal abstract record PeerLoopInput
     /// <summary>The rollback that stopped a running peer came with a new timeline.</summary>
     internal sealed record LostOnNewTimeline : PeerLoopInput;
 
+    /// <summary>The rows of a peer that was quarantined without proof of damage are intact.</summary>
+    internal sealed record DamageRefuted : PeerLoopInput;
+
     internal sealed record Halt(ServiceState State, string Why) : PeerLoopInput;
 }

@@ -60,6 +60,9 @@ internal sealed class PeerStorageWorker(
             _reactivation = StartAfter(_write, ReactivateAsync, request);
     }
 
+    /// <summary>Starts checking the rows of a peer that was loaded with unproven damage.</summary>
+    public void BeginDamageChecks() => _reactivation = StartAfter(_reactivation, RecheckDamageAsync, _stopping.Token);
+
     public async ValueTask DisposeAsync()
     {
         database.Identity.Observed -= IdentityObserved;
@@ -275,6 +278,8 @@ internal sealed class PeerStorageWorker(
                 if (result is not ActivationResult.Unavailable { Reason: var reason })
                 {
                     post(Outcome(result));
+                    if (result is ActivationResult.Corrupt { IsUnproven: true })
+                        await RecheckDamageAsync(_stopping.Token);
                     return;
                 }
                 PeerHostLogMessages.ReactivationWaits(log, key.ToString(), reason.Message);
@@ -285,6 +290,12 @@ internal sealed class PeerStorageWorker(
                 return;
             }
         }
+    }
+
+    private async Task RecheckDamageAsync(CancellationToken stopping)
+    {
+        if (await new UnprovenDamageMonitor(key, database, _time, log).WaitUntilVerifiedAsync(stopping))
+            post(new PeerLoopInput.DamageRefuted());
     }
 
     /// <summary>Converts a final activation result to an item for the peer's inbox.</summary>

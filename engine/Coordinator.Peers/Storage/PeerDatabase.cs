@@ -275,6 +275,10 @@ public sealed class PeerDatabase : IAsyncDisposable
         connection => DataLossRecoveryStore.ReplaceAsync(connection, activated, before, renewed), cancellationToken,
         renewed.Sum(peer => (long)peer.SnapshotData.Length));
 
+    /// <inheritdoc cref="UnprovenDamageMonitor.TryUpdateAsync"/>
+    internal Task<long?> TryUpdatePeerAsync(PeerKey key, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => UnprovenDamageMonitor.TryUpdateAsync(connection, key), cancellationToken);
+
     /// <summary>Loads a peer without taking it over, provided that its row has the given epoch.</summary>
     internal async Task<ActivationResult> ReadPeerAsync(PeerKey key, long epoch, CancellationToken cancellationToken)
     {

@@ -52,6 +52,9 @@ internal static partial class StorageLogMessages
     [LoggerMessage(2025, LogLevel.Information, "Database {Database} is available again after {Duration}")]
     public static partial void DatabaseAvailable(ILogger log, string database, string duration);
 
+    [LoggerMessage(2030, LogLevel.Information, "The data of quarantined store {Key} is readable and intact. Reopening the store")]
+    public static partial void DamageRefuted(ILogger log, PeerKey key);
+
     [LoggerMessage(2012, LogLevel.Critical, "Writes are blocked because the database does not meet the requirements: {Refusals}")]
     public static partial void ServerRefused(ILogger log, string refusals);
 

@@ -243,6 +243,12 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
             _rejection = new Rejection(reason, _time.GetTimestamp());
             throw new NpgsqlException(reason, e);
         }
+        catch (PostgresException e) when (CorruptionDetector.CanIndicateDamage(e))
+        {
+            // Connecting reads none of our rows, so this is an outage. A full disk causes an internal error here.
+            _reconnection.Failed();
+            throw new NpgsqlException($"PostgreSQL cannot start a session: {e.MessageText} ({e.SqlState}). Check whether its disk is full or failing.", e);
+        }
         catch (Exception e) when (e is not OperationCanceledException)
         {
             _reconnection.Failed();

@@ -34,5 +34,7 @@ internal static class CorruptionDetector
         ? DescribeResponse(said)
         : null;
 
+    public static bool CanIndicateDamage(Exception problem) => (Describe(problem) ?? DescribeIfPersistent(problem)) is not null;
+
     private static string DescribeResponse(PostgresException said) => $"PostgreSQL cannot read the data: {said.MessageText} ({said.SqlState})";
 }

@@ -36,7 +36,11 @@ public abstract record ActivationResult
 
     /// <summary>A row has a wrong checksum, is missing from a sequence, or contradicts another row.</summary>
     /// <param name="Row">The table, key and index of the row, and what is wrong with it.</param>
-    public sealed record Corrupt(string Row) : ActivationResult;
+    public sealed record Corrupt(string Row) : ActivationResult
+    {
+        /// <summary>Whether the only evidence is a persistent error that can also have a temporary cause.</summary>
+        internal bool IsUnproven { get; init; }
+    }
 
     /// <summary>
     /// The database is unreachable or was rejected because of its settings. The activation can be retried.

@@ -98,9 +98,13 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
 
             return result;
         }
-        catch (Exception e) when ((CorruptionDetector.Describe(e) ?? DescribeIfPersistent(key, e)) is { } damage)
+        catch (Exception e) when (CorruptionDetector.Describe(e) is { } damage)
         {
             return new ActivationResult.Corrupt(damage);
+        }
+        catch (Exception e) when (DescribeIfPersistent(key, e) is { } suspicion)
+        {
+            return new ActivationResult.Corrupt($"{suspicion}. The store reopens automatically if the error ends.") { IsUnproven = true };
         }
     }
 
