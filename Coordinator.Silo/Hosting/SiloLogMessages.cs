@@ -69,6 +69,9 @@ internal static partial class SiloLogMessages
         "The extended key usage of the certificate in {File} does not include server authentication (serverAuth). Clients and other servers reject it")]
     public static partial void CertificateNotForServers(this ILogger logger, string file);
 
+    [LoggerMessage(1066, LogLevel.Warning, "{Mismatch} Clients that use this server's URL reject it. Replace {File} with a certificate that has the name")]
+    public static partial void CertificateNameMismatch(this ILogger logger, string mismatch, string file);
+
     [LoggerMessage(1040, LogLevel.Warning, "The disk that contains {Folder} is nearly full: {Free} of {Size} free. PostgreSQL stops when the disk is full")]
     public static partial void DiskNearlyFull(this ILogger logger, string folder, string free, string size);
 

@@ -31,6 +31,7 @@ internal sealed class WebServer : IAsyncDisposable
     private readonly WebApplication _app;
     private readonly IPEndPoint _endpoint;
     private readonly CertificateOptions? _certificateOptions;
+    private readonly CertificateHostCheck? _hostCheck;
     private readonly RequestDelegate _starting;
     private volatile RequestDelegate _pipeline;
     private CancellationTokenSource _suspended = new();
@@ -42,6 +43,7 @@ internal sealed class WebServer : IAsyncDisposable
         Otlp = otlp ?? OtlpSettings.OfProcess();
         _endpoint = options.Listen;
         _certificateOptions = options.Certificate;
+        _hostCheck = CertificateHostCheck.For(options);
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory });
         ConfigureLogging(builder.Logging, configuration);
@@ -114,7 +116,7 @@ internal sealed class WebServer : IAsyncDisposable
         try
         {
             if (_certificateOptions is not null)
-                Certificate = new ServerCertificate(_certificateOptions, Loggers.CreateLogger("Coordinator"), TimeProvider.System);
+                Certificate = new ServerCertificate(_certificateOptions, Loggers.CreateLogger("Coordinator"), TimeProvider.System, _hostCheck);
             await _app.StartAsync(cancellationToken);
         }
         catch (CertificateException e)

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
@@ -41,9 +42,20 @@ internal static class ServerCertificateValidator
     public static RemoteCertificateValidationCallback OfAuthority(string file)
     {
         X509Certificate2Collection authorities = CertificateChainValidator.Read(file);
-        return (_, certificate, chain, errors) => certificate is not null
-            && (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == SslPolicyErrors.None
-            && CertificateChainValidator.HasSigned(authorities, certificate, chain, CertificateChainValidator.ForServers);
+        return (sender, certificate, chain, errors) =>
+        {
+            if (certificate is null || !CertificateChainValidator.HasSigned(authorities, certificate, chain, CertificateChainValidator.ForServers))
+                return false;
+
+            // The runtime reports only that the callback rejected the certificate, so an exception carries the reason.
+            if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) && sender is SslStream stream && certificate is X509Certificate2 shown)
+            {
+                throw new AuthenticationException(
+                    $"{CertificateNames.DescribeMismatch(shown, stream.TargetHostName)} Connect to one of these names, or add the name to the certificate.");
+            }
+
+            return (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == SslPolicyErrors.None;
+        };
     }
 
     /// <summary>

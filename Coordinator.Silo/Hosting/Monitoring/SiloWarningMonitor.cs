@@ -217,6 +217,8 @@ internal sealed class SiloWarningMonitor(
         certificate.Remind();
         if (certificate.IsExpiringSoon)
             found.Add(Warning("CertificateEnds", $"The server certificate expires in {certificate.Left.TotalDays:0.0} days."));
+        if (certificate.NameMismatch is { } mismatch)
+            found.Add(Warning("CertificateNameMismatch", $"{mismatch} Clients that use this server's URL reject it."));
     }
 
     private void CheckClocks(List<SiloWarning> found)

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Coordinator.Client.Connection;
 using Coordinator.Installation.Operator;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
@@ -50,9 +51,7 @@ internal static class SelfSignedCertificateManager
     {
         if (!options.IsCreated || (DurableFile.Read(AuthorityOf(options)) is { } signer && IsCurrent(shown, signer, now)))
             return;
-        X509SubjectAlternativeNameExtension names = shown.Extensions.OfType<X509SubjectAlternativeNameExtension>().Single();
-        CertificatesCommand.Create(
-            Path.GetDirectoryName(options.File)!, [.. names.EnumerateDnsNames(), .. names.EnumerateIPAddresses().Select(address => address.ToString())], now);
+        CertificatesCommand.Create(Path.GetDirectoryName(options.File)!, [.. CertificateNames.Of(shown)], now);
     }
 
     /// <summary>Returns the host name without its port, or null for the wildcard.</summary>

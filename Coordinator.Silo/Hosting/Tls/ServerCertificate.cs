@@ -24,6 +24,7 @@ internal sealed class ServerCertificate
     private readonly CertificateOptions _options;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
+    private readonly CertificateHostCheck? _hostCheck;
     private SslStreamCertificateContext _current;
     private string _taken;
     private string? _doubted;
@@ -34,8 +35,9 @@ internal sealed class ServerCertificate
 
     /// <summary>Loads the certificate.</summary>
     /// <exception cref="CertificateException">The certificate cannot be used.</exception>
-    public ServerCertificate(CertificateOptions options, ILogger logger, TimeProvider time)
+    public ServerCertificate(CertificateOptions options, ILogger logger, TimeProvider time, CertificateHostCheck? hostCheck = null)
     {
+        _hostCheck = hostCheck;
         _options = options;
         _logger = logger;
         _time = time;
@@ -67,6 +69,9 @@ internal sealed class ServerCertificate
 
     /// <summary>The time until the certificate expires.</summary>
     public TimeSpan Left => Current.TargetCertificate.NotAfter - _time.GetUtcNow();
+
+    /// <summary>Why the loaded certificate does not cover the server's own URL, or null if it does.</summary>
+    public string? NameMismatch { get; private set; }
 
     public bool IsExpiringSoon => Left <= ExpiryWarningPeriod;
 
@@ -143,6 +148,9 @@ internal sealed class ServerCertificate
     {
         if (!CertificateChainValidator.IsFor(_current.TargetCertificate, CertificateChainValidator.ForServers))
             _logger.CertificateNotForServers(_options.File);
+        NameMismatch = _hostCheck?.FindMismatch(_current.TargetCertificate);
+        if (NameMismatch is not null)
+            _logger.CertificateNameMismatch(NameMismatch, _options.File);
         DateTimeOffset begins = _current.TargetCertificate.NotBefore;
         if (begins > _time.GetUtcNow())
             _logger.CertificateBegins(_options.File, begins);

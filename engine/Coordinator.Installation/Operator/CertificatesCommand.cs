@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Coordinator.Client.Connection;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 
@@ -33,9 +34,8 @@ internal static class CertificatesCommand
         folder = Path.GetFullPath(folder);
         if (names.FirstOrDefault(name => Uri.CheckHostName(WithoutWildcard(name).Trim('[', ']')) == UriHostNameType.Unknown) is { } wrong)
             throw new StartupException(ExitCode.BadOptions, $"\"{wrong}\" is not a valid host name or IP address.");
-        string[] all = [.. new[] { "localhost", "127.0.0.1", "::1", Environment.MachineName }
-            .Concat(names.Select(name => name.Trim('[', ']'))).Distinct(StringComparer.OrdinalIgnoreCase)];
-        Create(folder, all, TimeProvider.System.GetUtcNow());
+        string[] requested = ["localhost", "127.0.0.1", "::1", Environment.MachineName, .. names.Select(name => name.Trim('[', ']'))];
+        IReadOnlyList<string> all = Create(folder, requested, TimeProvider.System.GetUtcNow());
         await output.WriteLineAsync($"""
             {Path.Combine(folder, Silo)} is the certificate for the servers at {string.Join(", ", all)}, valid for one year:
               --certificate {Path.Combine(folder, Silo)}
@@ -54,8 +54,9 @@ internal static class CertificatesCommand
     private static string WithoutWildcard(string name) => name.StartsWith("*.", StringComparison.Ordinal) ? name[2..] : name;
 
     /// <summary>Creates a silo certificate that is signed by the folder's CA.</summary>
+    /// <returns>The certificate's names, which include those of the certificate that it replaces.</returns>
     /// <exception cref="StartupException">The folder cannot be used, or its CA has expired.</exception>
-    public static void Create(string folder, IReadOnlyList<string> names, DateTimeOffset now)
+    public static IReadOnlyList<string> Create(string folder, IReadOnlyList<string> names, DateTimeOffset now)
     {
         try
         {
@@ -69,13 +70,32 @@ internal static class CertificatesCommand
                     + $"and can no longer sign certificates. If this machine's clock is correct, delete {Authority} and "
                     + $"{AuthorityKey} to create a new authority. Clients then need the new {Authority}.");
             }
+
+            string[] all = [.. names.Union(ReadExistingNames(folder), StringComparer.OrdinalIgnoreCase)];
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-            using X509Certificate2 silo = Sign(key, names, authority, now);
+            using X509Certificate2 silo = Sign(key, all, authority, now);
             DurableFile.WriteSecret(Path.Combine(folder, Silo), silo.ExportCertificatePem() + "\n" + key.ExportPkcs8PrivateKeyPem() + "\n");
+            return all;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {
             throw new StartupException(ExitCode.Failed, $"Failed to create certificates in {folder}: {e.Message}", e);
+        }
+    }
+
+    private static string[] ReadExistingNames(string folder)
+    {
+        if (DurableFile.Read(Path.Combine(folder, Silo)) is not { } pem)
+            return [];
+        try
+        {
+            using var existing = X509Certificate2.CreateFromPem(pem);
+            return [.. CertificateNames.Of(existing)];
+        }
+        catch (CryptographicException)
+        {
+            // No server can use an invalid file, so no client depends on its names.
+            return [];
         }
     }
 

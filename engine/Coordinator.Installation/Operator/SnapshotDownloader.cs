@@ -94,9 +94,15 @@ internal sealed class SnapshotDownloader : IDisposable
         catch (Exception e) when (e is HttpRequestException or IOException or JsonException or KeyNotFoundException
             or InvalidOperationException)
         {
-            throw new StartupException(ExitCode.Failed, $"Failed to download the snapshot from {from}: {e.Message}", e);
+            throw new StartupException(ExitCode.Failed, $"Failed to download the snapshot from {from}: {ReasonOf(e)}", e);
         }
     }
+
+    // The message of a failed TLS handshake only refers to its inner exception.
+    private static string ReasonOf(Exception failure) =>
+        failure is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError, InnerException: { } cause }
+            ? cause.Message
+            : failure.Message;
 
     /// <summary>
     /// Returns the code and detail of a problem details response, or <see langword="null"/> if the response has another

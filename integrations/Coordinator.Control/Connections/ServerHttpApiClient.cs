@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Headers;
+using System.Security.Authentication;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -45,6 +46,7 @@ internal sealed class ServerHttpApiClient : ApiClient
         bool mayBeDone = false;
         while (Stopwatch.GetElapsedTime(begun) < _options.RequestTimeout)
         {
+            int untrusted = 0;
             foreach (string endpoint in _options.Endpoints)
             {
                 using HttpRequestMessage request = new(method, endpoint.TrimEnd('/') + path);
@@ -72,6 +74,7 @@ internal sealed class ServerHttpApiClient : ApiClient
                 catch (HttpRequestException e)
                 {
                     reason = e.InnerException?.Message ?? e.Message;
+                    untrusted += e.InnerException is AuthenticationException ? 1 : 0;
                     mayBeDone |= change is { IsSent: true };
                 }
                 catch (OperationCanceledException) when (!cancelled.IsCancellationRequested)
@@ -88,6 +91,9 @@ internal sealed class ServerHttpApiClient : ApiClient
                         $"{endpoint} did not respond to the request ({reason}). The change may or may not have been applied.");
                 }
             }
+            // Waiting does not help if the certificates of all servers are rejected.
+            if (untrusted == _options.Endpoints.Count)
+                break;
             await Task.Delay(BetweenRounds, cancelled);
         }
         string silos = string.Join(", ", _options.Endpoints);
