@@ -3,6 +3,7 @@ using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.InApplication;
+using Coordinator.Server.Instances;
 using Coordinator.Tests.Integrations;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
@@ -108,6 +109,8 @@ public sealed class LostTakeoverTests(PostgresServer server) : InApplicationTest
         await UntilAsync(
             async () => (await gateway.KeepAliveAsync(session, CancellationToken.None)).Error == ErrorCode.Ok, () => "a keep-alive is confirmed");
 
+        InstanceAvailabilityTracker availability = primary.Host.Services.GetRequiredService<InstanceAvailabilityTracker>();
+        await UntilAsync(() => availability.Problem?.Contains("has failed over", StringComparison.Ordinal) == true, () => "the instance names the cause");
         Assert.False(writing.IsCompleted);
         other.Connect(standby);
         await writing;

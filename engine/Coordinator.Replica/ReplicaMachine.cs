@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Raft;
+using Coordinator.Replica.Failover;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 
@@ -561,7 +562,7 @@ public sealed class ReplicaMachine
         if (Service != ServiceState.Running)
             return;
         _isTimelineUnverified = true;
-        _service.Detail = "The database has failed over, and not all instances have reached the new database server yet.";
+        _service.Detail = TimelineVerification.PendingDetail;
     }
 
     /// <summary>Ends the restriction of the activation with the given epoch.</summary>

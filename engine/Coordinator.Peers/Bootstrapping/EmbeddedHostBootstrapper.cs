@@ -1,6 +1,5 @@
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
-using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 

@@ -1,5 +1,4 @@
 using Coordinator.Simulation.Cluster;
-using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Zones;
 

@@ -2,6 +2,7 @@ using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 using Coordinator.Peers;
+using Coordinator.Replica.Failover;
 using Coordinator.Replica.Instances;
 using Coordinator.Replica.State;
 using Coordinator.Server.Instances.Streams;
@@ -115,7 +116,8 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
 
     private async Task CheckAsync(RunningSiloHost running, InstanceDatabase database)
     {
-        bool isReady = running.IsReady && !running.HasDatabaseOutage;
+        bool awaitsInstances = AwaitsOtherInstances(running);
+        bool isReady = running.IsReady && !running.HasDatabaseOutage && !awaitsInstances;
         running.Route?.Refresh();
         // An application's own silo opens no streams.
         if (running is { Address: not null, Route: null })
@@ -133,9 +135,21 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
         else if (lifecycle.Apply((machine, now) => machine.OnNotReady(now)))
         {
             InstanceFailure? cause = await FindFailureAsync(running, database);
+            if (awaitsInstances)
+                cause ??= new InstanceFailure(TimelineVerification.PendingDetail, InstanceFailureKind.Other);
             lifecycle.Apply((machine, _) => machine.OnDiagnosed(cause));
         }
     }
+
+    /// <summary>Returns whether the primary instance serves only keep-alives (safety rule 35).</summary>
+    private bool AwaitsOtherInstances(RunningSiloHost running) => running.Host.Groups.Any(group =>
+    {
+        if (group.LeaderInProcess is { } leader)
+            return leader.Status.Detail == TimelineVerification.PendingDetail;
+
+        // The status of another instance costs more, so it is read only to decide whether an outage has ended.
+        return lifecycle.Status.Problem is not null && group.GetStatus().Peers.Any(peer => peer.Detail == TimelineVerification.PendingDetail);
+    });
 
     private void LogFirstReadiness(RunningSiloHost running)
     {

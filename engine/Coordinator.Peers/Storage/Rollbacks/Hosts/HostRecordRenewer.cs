@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using Coordinator.Peers.Threads;
 using Coordinator.Replica.Failover;
 using Microsoft.Extensions.Logging;
 

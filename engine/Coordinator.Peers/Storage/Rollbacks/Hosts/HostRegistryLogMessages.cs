@@ -11,7 +11,7 @@ internal static partial class HostRegistryLogMessages
 
     [LoggerMessage(3055, LogLevel.Warning,
         "These instances did not reach the new database server within {Timeout}, and might have granted locks on the former one: {Instances}. "
-        + "Coordinator recovers as after data loss. If your database's failovers never lose commits, set Coordinator:LosslessFailovers to true")]
+        + "Coordinator recovers as after data loss. Set Coordinator:LosslessFailovers to true only if every standby is synchronous")]
     public static partial void HostsAreOverdue(ILogger log, string instances, string timeout);
 
     [LoggerMessage(3056, LogLevel.Warning,

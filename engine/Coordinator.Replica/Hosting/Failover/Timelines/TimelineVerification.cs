@@ -8,6 +8,9 @@ namespace Coordinator.Replica.Failover;
 /// <param name="IsPending">Whether that server has another timeline, so that the peer must grant nothing.</param>
 internal sealed record TimelineVerification(DatabaseTimeline Verified, long ServerStart, bool IsPending)
 {
+    /// <summary>The status detail of a peer that serves only keep-alives.</summary>
+    public const string PendingDetail = "The database has failed over, and not all instances have reached the new database server yet.";
+
     /// <summary>Returns the state of a starting peer, whose verdict has covered the timeline.</summary>
     public static TimelineVerification Of(LoadedPeer loaded) => new(DatabaseTimeline.Of(loaded.Moment), loaded.DatabaseStart, IsPending: false);
 
