@@ -4,6 +4,7 @@ using Coordinator.Benchmarks.Footprint;
 using Coordinator.Benchmarks.Locks;
 using Coordinator.Benchmarks.Log;
 using Coordinator.Benchmarks.Matrix;
+using Coordinator.Benchmarks.Matrix.Zones;
 using Coordinator.Benchmarks.Micro;
 using Coordinator.Benchmarks.NetworkDelay;
 using Coordinator.Benchmarks.Partitions;
@@ -27,6 +28,7 @@ return args switch
     ["matrix", .. string[] rest] => await FailureMatrixCommand.RunAsync(rest),
     [FailureMatrixRunner.Command, .. string[] rest] => await FailureMatrixRunner.RunAsync(rest),
     [FailureMatrixApp.Command, .. string[] rest] => await FailureMatrixApp.RunAsync(rest),
+    [ZoneCallerApp.Command, .. string[] rest] => await ZoneCallerApp.RunAsync(rest),
     [OverloadGenerator.Command, .. string[] rest] => await OverloadGenerator.RunAsync(rest),
     ["rights", .. string[] rest] => await SecurityBenchmark.RunAsync(rest),
     ["fairness", .. string[] rest] => await FairnessBenchmark.RunAsync(rest),

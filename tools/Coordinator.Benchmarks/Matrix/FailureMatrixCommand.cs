@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
+using Coordinator.Benchmarks.Matrix.Zones;
 
 namespace Coordinator.Benchmarks.Matrix;
 
@@ -13,7 +14,10 @@ internal static partial class FailureMatrixCommand
     {
         try
         {
-            _ = FailureMatrixOptions.Parse(args);
+            if (args is [ZoneMatrixOptions.Word, .. string[] rest])
+                _ = ZoneMatrixOptions.Parse(rest);
+            else
+                _ = FailureMatrixOptions.Parse(args);
         }
         catch (FormatException e)
         {

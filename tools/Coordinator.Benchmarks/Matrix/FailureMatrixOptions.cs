@@ -1,5 +1,6 @@
 using System.Globalization;
 using Coordinator.Benchmarks.Matrix.Clusters;
+using Coordinator.Benchmarks.Matrix.Zones;
 
 namespace Coordinator.Benchmarks.Matrix;
 
@@ -31,6 +32,8 @@ internal sealed record FailureMatrixOptions(FailureMatrixTopology[] Deployments,
 
         Exit codes: 0 passed, 1 no recovery or a server exited, 2 invalid arguments, 3 safety violation,
         4 a healthy client lost its lock although the failure left enough time to renew it.
+
+        {ZoneMatrixOptions.Usage}
         """;
 
     public TimeSpan Hold { get; private init; } = TimeSpan.FromSeconds(11);
@@ -104,11 +107,11 @@ internal sealed record FailureMatrixOptions(FailureMatrixTopology[] Deployments,
         return scenarios.SelectMany(scenario => victims.Select(victim => (scenario, victim)));
     }
 
-    private static int Number(string[] option, int min) => int.TryParse(option[1], CultureInfo.InvariantCulture, out int number) && number >= min
+    public static int Number(string[] option, int min) => int.TryParse(option[1], CultureInfo.InvariantCulture, out int number) && number >= min
         ? number
         : throw new FormatException($"{option[0]} needs an integer of at least {min}, but is '{option[1]}'.");
 
-    private static string Build(string folder) => File.Exists(Path.Combine(folder, "Coordinator.Grains.dll"))
+    public static string Build(string folder) => File.Exists(Path.Combine(folder, "Coordinator.Grains.dll"))
         ? Path.GetFullPath(folder)
         : throw new FormatException($"The folder '{folder}' contains no build of Coordinator.");
 }

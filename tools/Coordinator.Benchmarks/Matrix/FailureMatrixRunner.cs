@@ -1,6 +1,7 @@
 using System.Net.NetworkInformation;
 using Coordinator.Benchmarks.Matrix.Clusters;
 using Coordinator.Benchmarks.Matrix.Machines;
+using Coordinator.Benchmarks.Matrix.Zones;
 using Coordinator.Benchmarks.Takeover;
 
 namespace Coordinator.Benchmarks.Matrix;
@@ -23,7 +24,9 @@ internal static class FailureMatrixRunner
             List<CgroupCpuLimiter> limits = [];
             try
             {
-                Task<int> run = RunAllAsync(FailureMatrixOptions.Parse(args), limits);
+                Task<int> run = args is [ZoneMatrixOptions.Word, .. string[] rest]
+                    ? ZoneMatrixRunner.RunAsync(ZoneMatrixOptions.Parse(rest))
+                    : RunAllAsync(FailureMatrixOptions.Parse(args), limits);
                 return await Task.WhenAny(run, inputClosed).WaitAsync(stopped) == run ? await run : 1;
             }
             catch (Exception e) when (e is InvalidOperationException or NotSupportedException)

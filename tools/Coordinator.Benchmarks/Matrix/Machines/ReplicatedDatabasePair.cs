@@ -2,7 +2,7 @@ using Npgsql;
 
 namespace Coordinator.Benchmarks.Matrix.Machines;
 
-/// <summary>A primary with a synchronous standby, and the operations of a failover manager such as Patroni.</summary>
+/// <summary>A primary with a standby, and the operations of a failover manager such as Patroni.</summary>
 internal sealed class ReplicatedDatabasePair(TestMachine first, TestMachine second, bool hasProxy, TimeSpan timeout) : IAsyncDisposable
 {
     private readonly DatabaseProxy? _proxy = hasProxy ? new(first) : null;
@@ -21,7 +21,7 @@ internal sealed class ReplicatedDatabasePair(TestMachine first, TestMachine seco
     /// <summary>Waits for the standby, and then makes commits depend on it.</summary>
     public async Task SynchronizeAsync()
     {
-        await UntilAsync(Primary, "EXISTS (SELECT FROM pg_stat_replication WHERE application_name = 'walreceiver' AND state = 'streaming')");
+        await AwaitStreamingAsync();
         await SetAsync("synchronous_standby_names", "walreceiver");
         await UntilAsync(Primary, "EXISTS (SELECT FROM pg_stat_replication WHERE sync_state = 'sync')");
     }
@@ -42,6 +42,18 @@ internal sealed class ReplicatedDatabasePair(TestMachine first, TestMachine seco
     }
 
     public void RouteToPrimary() => _proxy?.Target = Primary;
+
+    public Task AwaitPrimaryAsync() => UntilAsync(Primary, "NOT pg_is_in_recovery()");
+
+    public Task AwaitStreamingAsync() =>
+        UntilAsync(Primary, "EXISTS (SELECT FROM pg_stat_replication WHERE application_name = 'walreceiver' AND state = 'streaming')");
+
+    /// <summary>Waits until the standby has stored everything that the primary has flushed so far.</summary>
+    public async Task AwaitReplicationAsync() =>
+        await UntilAsync(Standby, $"pg_last_wal_receive_lsn() >= '{await QueryAsync(Primary, "SELECT pg_current_wal_flush_lsn()::text")}'");
+
+    /// <summary>Returns the UTC time of the last commit that the promoted primary received as a standby.</summary>
+    public async Task<DateTime> ReadLastReplayedCommitAsync() => (DateTime)(await QueryAsync(Primary, "SELECT pg_last_xact_replay_timestamp()"))!;
 
     public Task AwaitStandbyAsync() => UntilAsync(Standby, "pg_is_in_recovery()");
 

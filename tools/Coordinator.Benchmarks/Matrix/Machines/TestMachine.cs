@@ -102,6 +102,18 @@ internal sealed class TestMachine(char letter)
 
     public Task ReconnectAsync() => ShellCommandRunner.RunAsync(Enter("nft", "flush chain ip failures incoming"));
 
+    /// <summary>Replaces all rules in one step, so that only the packets of the given machines are dropped.</summary>
+    public Task DropOnlyFromAsync(IEnumerable<TestMachine> others) => ShellCommandRunner.RunAsync(Enter(
+        "nft", "flush chain ip failures incoming" + string.Concat(others.Select(other => $"; add rule ip failures incoming ip saddr {other.Address} drop"))));
+
+    /// <summary>Makes a host name resolve to another machine until the next call or boot.</summary>
+    public void SetHostName(string name, TestMachine target)
+    {
+        // The file is mounted, so it cannot be replaced. Without truncation, a concurrent lookup always finds the name.
+        using StreamWriter hosts = new(File.OpenWrite($"{Folder}/hosts"));
+        hosts.Write($"127.0.0.1 localhost\n{Address} {Name}\n{target.Address,-15} {name}\n");
+    }
+
     public Task FillDiskAsync() => ShellCommandRunner.RunAsync($"LC_ALL=C cat /dev/zero 2>&1 >{Disk}/filler | grep 'No space left'");
 
     // Without static neighbors, a failed ARP request would report a lost machine as unreachable.
