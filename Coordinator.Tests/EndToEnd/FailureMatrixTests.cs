@@ -29,7 +29,10 @@ public sealed class FailureMatrixTests(ITestOutputHelper output)
     [FactWithMachines]
     public Task Another_instance_takes_over_while_the_primary_instance_is_cut_from_the_database() => RunAsync("direct", "database-cut");
 
-    private async Task RunAsync(params string[] selection)
+    private Task RunAsync(params string[] selection) => RunAsync(output, selection);
+
+    /// <summary>Runs the failure matrix, and turns its exit code into the result of a test.</summary>
+    internal static async Task RunAsync(ITestOutputHelper output, params string[] selection)
     {
         string[] arguments =
         [
