@@ -20,7 +20,8 @@ internal sealed class GeneratedZoneScenario : IZoneScenario
         _random = new Random(BitConverter.ToInt32(SHA256.HashData(BitConverter.GetBytes(seed))));
         Plan = new ZonePlan(deployment, Pick("ba", "bac", "bca", "ba", "abc", "cab"), IsSynchronous: Chance(0.25), LongTtl, LongTtl);
 
-        double stoppedAt = Between(0, 25);
+        // Most failovers leave enough time for a takeover during a cut.
+        double stoppedAt = Chance(0.25) ? Between(0, 12) : Between(12, 30);
         _faults.Add((stoppedAt, new ZoneFault(Pick(ZoneFaultKind.KillDatabase, ZoneFaultKind.PowerOffDatabase))));
         _faults.Add((stoppedAt + Between(0, Pick(1, 12)), new ZoneFault(ZoneFaultKind.Promote)));
         AddCuts(stoppedAt);
@@ -54,7 +55,7 @@ internal sealed class GeneratedZoneScenario : IZoneScenario
         if (Chance(0.75))
         {
             (string zoneA, string zoneB) = Pick(("acd", "be"), ("ad", "bce"));
-            AddCut(zoneA, zoneB, Between(0, stoppedAt / 2), Pick(Between(2, 20), Between(20, 50), Between(50, 110)));
+            AddCut(zoneA, zoneB, Between(0, stoppedAt / 3), Pick(Between(2, 20), Between(20, 50), Between(50, 110)));
         }
 
         for (int links = _random.Next(3); links > 0; links--)

@@ -17,6 +17,9 @@ internal static class ZoneCallerApp
 {
     public const string Command = "matrix-zone-caller";
 
+    /// <summary>The exit code after an undocumented exception, which a termination by Orleans must not hide.</summary>
+    public const int WorkloadFailed = 70;
+
     private const int SiloPort = 11111;
 
     /// <param name="target">The connection string, or the URL of a server.</param>
@@ -45,6 +48,11 @@ internal static class ZoneCallerApp
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
             await host.StopAsync();
+        }
+        catch (Exception e)
+        {
+            Console.WriteLine($"matrix: the workload failed: {e}");
+            Environment.Exit(WorkloadFailed);
         }
         return 0;
     }

@@ -25,11 +25,11 @@ internal sealed class ZoneCluster : IAsyncDisposable
 
     public ZoneRecorder Recorder { get; }
 
-    /// <summary>Describes the exits that no fault requested.</summary>
-    public IEnumerable<string> Exits =>
+    /// <summary>The exits that no fault requested.</summary>
+    public IEnumerable<(string Process, int Code)> Exits =>
     [
-        .. Instances.SelectMany(machine => machine.Server?.Exits.Select(code => $"{machine.Name} exited with code {code}.") ?? []),
-        .. _clients.SelectMany(client => client.Exits.Select(code => $"A client exited with code {code}.")),
+        .. Instances.SelectMany(machine => machine.Server?.Exits.Select(code => (machine.Name, code)) ?? []),
+        .. _clients.SelectMany(client => client.Exits.Select(code => ("A client", code))),
     ];
 
     private TestMachine[] Instances => _machines[..3];

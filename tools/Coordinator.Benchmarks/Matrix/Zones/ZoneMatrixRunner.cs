@@ -46,8 +46,12 @@ internal static class ZoneMatrixRunner
                 result.Failures.Add(e is TimeoutException ? e.Message : e.ToString());
             }
 
-            // Orleans terminates an application's own silo that was declared dead.
-            (scenario.Plan.Deployment == ZoneDeployment.OwnSilos ? result.Notes : result.Failures).AddRange(cluster.Exits);
+            foreach ((string process, int code) in cluster.Exits)
+            {
+                // Orleans terminates an application's own silo that was declared dead or cannot join.
+                bool isExpected = scenario.Plan.Deployment == ZoneDeployment.OwnSilos && code != ZoneCallerApp.WorkloadFailed;
+                (isExpected ? result.Notes : result.Failures).Add($"{process} exited with code {code}.");
+            }
         }
 
         result.Notes.Insert(0, $"{(scenario.Plan.IsSynchronous ? "Synchronous" : "Asynchronous")} standby. {string.Join(", ", recorder.Faults)}");
