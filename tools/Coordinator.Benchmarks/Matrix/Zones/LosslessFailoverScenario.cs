@@ -4,7 +4,7 @@ namespace Coordinator.Benchmarks.Matrix.Zones;
 internal sealed class LosslessFailoverScenario(ZoneDeployment deployment) : IZoneScenario
 {
     /// <summary>A time that exceeds both the session TTL and the wait for an unresponsive instance.</summary>
-    private const double ObservedSeconds = 12;
+    private const double ObservedSeconds = 17;
 
     public ZonePlan Plan { get; } = new(deployment, "ba", IsSynchronous: true, LeaseTtl: TimeSpan.FromMinutes(2), JobTtl: TimeSpan.FromMinutes(3));
 

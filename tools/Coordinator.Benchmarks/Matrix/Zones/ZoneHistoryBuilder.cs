@@ -7,8 +7,11 @@ internal sealed class ZoneHistoryBuilder(ZonePlan plan, ZoneRecorder recorder)
 {
     private const char FirstDatabase = 'd';
 
-    /// <summary>The shortest time without contact after which a process can be declared dead and rejoin.</summary>
-    private const double RejoinSeconds = 3;
+    /// <summary>
+    /// The shortest absence that makes a host's record overdue. The limit of 15 s counts from the last renewal, which
+    /// can be 5 s old when the absence begins.
+    /// </summary>
+    private const double OverdueSeconds = 10;
 
     private static readonly TimeSpan DefaultSessionTtl = TimeSpan.FromSeconds(10);
 
@@ -90,7 +93,7 @@ internal sealed class ZoneHistoryBuilder(ZonePlan plan, ZoneRecorder recorder)
                 continue;
             }
 
-            if (isNew || absentSince < Math.Min(from, replicatedAt) - RejoinSeconds)
+            if (isNew || absentSince < Math.Min(from, replicatedAt) - OverdueSeconds)
                 _history.Arrivals.Add(new HostArrival($"{host}", Us(from), FirstWriteUs(host, from)));
             (isNew, absentSince) = (false, null);
         }
