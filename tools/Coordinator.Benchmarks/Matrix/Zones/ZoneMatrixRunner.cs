@@ -6,6 +6,8 @@ namespace Coordinator.Benchmarks.Matrix.Zones;
 /// <summary>Runs each selected scenario on a new cluster, and prints the results.</summary>
 internal static class ZoneMatrixRunner
 {
+    private const int DatabaseUnavailable = 5;
+
     public static async Task<int> RunAsync(ZoneMatrixOptions options)
     {
         await TestMachine.CreateNetworkAsync();
@@ -47,17 +49,22 @@ internal static class ZoneMatrixRunner
             }
 
             foreach ((string process, int code) in cluster.Exits)
-            {
-                // Orleans terminates an application's own silo that was declared dead or cannot join.
-                bool isExpected = scenario.Plan.Deployment == ZoneDeployment.OwnSilos && code != ZoneCallerApp.WorkloadFailed;
-                (isExpected ? result.Notes : result.Failures).Add($"{process} exited with code {code}.");
-            }
+                (IsExpectedExit(scenario.Plan.Deployment, code) ? result.Notes : result.Failures).Add($"{process} exited with code {code}.");
         }
 
         result.Notes.Insert(0, $"{(scenario.Plan.IsSynchronous ? "Synchronous" : "Asynchronous")} standby. {string.Join(", ", recorder.Faults)}");
         Check(scenario, recorder, result);
         return result;
     }
+
+    private static bool IsExpectedExit(ZoneDeployment deployment, int code) => deployment switch
+    {
+        // Orleans terminates an application's own silo that was declared dead or cannot join.
+        ZoneDeployment.OwnSilos => code != ZoneCallerApp.WorkloadFailed,
+        // A starting server waits only 30 s for its database.
+        ZoneDeployment.OrleansShared => code == DatabaseUnavailable,
+        _ => false,
+    };
 
     private static void Check(IZoneScenario scenario, ZoneRecorder recorder, ZoneRunResult result)
     {
