@@ -13,13 +13,18 @@ internal sealed class PooledHostConnection(DatabaseConnectionPool connections) :
     public T Run<T>(Func<NpgsqlConnection, Task<T>> command)
     {
         using CancellationTokenSource timeout = new(Timeout);
+        return connections.UseAsync(connection => DiscardIfReadOnlyAsync(command(connection)), timeout.Token).GetAwaiter().GetResult();
+    }
+
+    private async Task<T> DiscardIfReadOnlyAsync<T>(Task<T> command)
+    {
         try
         {
-            return connections.UseAsync(command, timeout.Token).GetAwaiter().GetResult();
+            return await command;
         }
-        catch (DatabaseRefusedException e) when (e.Rejections is null)
+        catch (DatabaseRefusedException)
         {
-            // The connection leads to a database that has become read-only. A silo without peers would keep it.
+            // A silo without peers would keep its connection to a database that has become read-only.
             connections.Discard();
             throw;
         }
