@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Client.Orleans;
 using Coordinator.Hosting;
@@ -12,6 +13,7 @@ namespace Coordinator.Tests.Orleans;
 
 /// <summary>Tests what a fenced grain's code observes when the grain releases its lock or cannot acquire it.</summary>
 [Trait("Category", "Slow")]
+[SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the cluster.")]
 public sealed class FencedGrainReleaseTests : IAsyncLifetime
 {
     private readonly TestCluster _cluster = new(new() { InactivityTimeout = TimeSpan.FromMinutes(2) });

@@ -3,7 +3,6 @@ using Coordinator.Tests.Integrations;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans;
 using Orleans.Hosting;
-using Orleans.Runtime;
 using Orleans.Runtime.Placement;
 
 namespace Coordinator.Tests.Orleans.Singletons;
