@@ -72,8 +72,8 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// <remarks>
     /// <para>A loss occurs when the session ends, when the session's deadline passes without a response from the
     /// cluster, or when the maximum hold time ends. A forced release and a leadership handover also count as a loss.
-    /// Your own release does not cancel the token. If Coordinator releases the grant for you, as it does after a leader
-    /// service or a job has ended, it cancels the token first.</para>
+    /// A normal release does not cancel the token, including the release after background work has returned. Only a
+    /// fenced grain cancels the token before its release, because the grain's code can still be running.</para>
     /// <para>Reading the property compares the current time with the session's deadline. If the wall clock has passed
     /// the deadline but the monotonic clock has not, the property blocks for up to 1 second until the cluster confirms
     /// the session.</para>
@@ -127,8 +127,8 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Cancels <see cref="LostToken"/> and runs its callbacks. Call this method before every release on the
-    /// application's behalf, because tasks that the application has left running can still rely on the grant.
+    /// Cancels <see cref="LostToken"/> and runs its callbacks. Call this method before a release on the application's
+    /// behalf if the work that relies on the grant might not have returned.
     /// </summary>
     internal void NotifyBeforeRelease()
     {

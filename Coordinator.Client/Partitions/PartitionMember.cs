@@ -340,7 +340,6 @@ internal sealed class PartitionMember
     {
         if (reason is { } why)
             _observer(new PartitionMemberEvent.Stopped(owned.Handle.Name, why));
-        owned.Handle.NotifyBeforeRelease();
         await owned.Handle.ReleaseAsync().ConfigureAwait(false);
         Input(_ => _machine.Owner.Released(owned.Handle.Name));
     }

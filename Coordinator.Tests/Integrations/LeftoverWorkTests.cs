@@ -23,11 +23,13 @@ public sealed class LeftoverWorkTests : JobTest
     [InlineData("partition", false)]
     [InlineData("partition", true)]
     [InlineData("startup", false)]
-    public async Task Both_tokens_of_ended_work_are_canceled_before_its_grant_is_released(string kind, bool fails)
+    public async Task The_token_of_ended_work_is_canceled_before_the_release_and_LostToken_is_not(string kind, bool fails)
     {
         ConcurrentQueue<bool> wasHeldAtCancellation = [];
+        ConcurrentQueue<HoldingHandle> lost = [];
         WorkBody work = (held, stopping) =>
         {
+            held.LostToken.Register(() => lost.Enqueue(held));
             _executions.Enqueue((held, stopping));
             stopping.Register(() => wasHeldAtCancellation.Enqueue(held.IsHeld));
             return fails ? throw new IOException("A test.") : Task.CompletedTask;
@@ -42,7 +44,25 @@ public sealed class LeftoverWorkTests : JobTest
         // A partition keeps its lock between attempts.
         await instance.StopAsync();
         await UntilAsync(() => !first.IsHeld);
-        Assert.True(first.LostToken.IsCancellationRequested);
+        Assert.False(first.LostToken.IsCancellationRequested);
+        Assert.DoesNotContain(first, lost);
+    }
+
+    [Theory]
+    [InlineData("leader")]
+    [InlineData("job")]
+    [InlineData("partition")]
+    [InlineData("startup")]
+    public async Task The_cleanup_of_the_scope_can_use_the_token_of_the_work(string kind)
+    {
+        ConcurrentQueue<bool> wasCanceledAtCleanup = [];
+        await StartWithAsync("one", services => Register(kind, services
+            .AddScoped(_ => new Cleanup(wasCanceledAtCleanup))
+            .AddScoped<WorkBody>(scope => scope.GetRequiredService<Cleanup>().RunAsync)));
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(7));
+
+        await UntilAsync(() => !wasCanceledAtCleanup.IsEmpty);
+        Assert.False(wasCanceledAtCleanup.First());
     }
 
     private static void Register(string kind, IServiceCollection services) => _ = kind switch
@@ -52,6 +72,23 @@ public sealed class LeftoverWorkTests : JobTest
         "partition" => services.AddPartitionedService<Partitioned>(Key, options => options.PartitionCount = 1),
         _ => services.AddStartupTask<Starting>(Key),
     };
+
+    private sealed class Cleanup(ConcurrentQueue<bool> wasCanceled) : IAsyncDisposable
+    {
+        private CancellationToken _stopping;
+
+        public Task RunAsync(HoldingHandle _, CancellationToken stopping)
+        {
+            _stopping = stopping;
+            return Task.CompletedTask;
+        }
+
+        public ValueTask DisposeAsync()
+        {
+            wasCanceled.Enqueue(_stopping.IsCancellationRequested);
+            return ValueTask.CompletedTask;
+        }
+    }
 
     private sealed class Starting(WorkBody work) : StartupTask
     {

@@ -35,7 +35,7 @@ internal sealed class BackgroundWorkExecution : IDisposable
     public Activity? Span { get; private set; }
 
     /// <summary>Constructs the work in a new service scope and runs it. A failure is recorded and rethrown.</summary>
-    /// <param name="run">Runs the work with a token that is canceled at the latest when the work has ended.</param>
+    /// <param name="run">Runs the work with a token that is canceled at the latest after the scope is disposed.</param>
     public async Task RunAsync<TWork>(
         IServiceScopeFactory scopes, BackgroundWorkScopeCallbacks guards, Func<IServiceProvider, TWork> create,
         Func<TWork, CancellationToken, Task> run, CancellationToken stopping)
@@ -44,13 +44,14 @@ internal sealed class BackgroundWorkExecution : IDisposable
         using IDisposable? tracked = _held is JobRun ? null : _held.Runtime?.Platform?.BeginWork(
             $"The {_kind} work \"{_held.Name}\" with token {_held.FencingToken}", isFinite: false);
         RequestTracing.Resume();
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         try
         {
             await using AsyncServiceScope scope = _context.CreateAsyncScope(scopes);
             using IDisposable begun = guards.Begin(scope.ServiceProvider, _held, fences: false);
             TWork work = create(scope.ServiceProvider);
             using IDisposable fenced = guards.Begin(scope.ServiceProvider, _held, fences: true);
-            await RunAndCancelAsync(work, run, stopping);
+            await run(work, ended.Token);
         }
         catch (Exception e) when (!StopExceptionClassifier.IsOrderly(e) || (_held.IsHeld && !stopping.IsCancellationRequested))
         {
@@ -62,26 +63,18 @@ internal sealed class BackgroundWorkExecution : IDisposable
                 }));
             throw;
         }
+        finally
+        {
+            // Stop the tasks that the work has left running. Wait until here, because the scope's cleanup can still use
+            // the token.
+            ended.CancelWithoutThrowing();
+        }
     }
 
     public void Dispose()
     {
         CallListeners(() => Span?.Dispose());
         _logScope?.Dispose();
-    }
-
-    /// <summary>Runs the work, and then stops any tasks that it has left running before its grant ends.</summary>
-    private static async Task RunAndCancelAsync<TWork>(TWork work, Func<TWork, CancellationToken, Task> run, CancellationToken stopping)
-    {
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        try
-        {
-            await run(work, ended.Token);
-        }
-        finally
-        {
-            ended.CancelWithoutThrowing();
-        }
     }
 
     private void CallListeners(Action call)

@@ -67,7 +67,6 @@ internal sealed class JobExecution(
             JobTelemetry.End(execution.Span, _run, time.GetElapsedTime(_began), result);
             execution.Dispose();
             result.TookUs = Math.Max(1, (long)Duration().TotalMicroseconds);
-            _run.NotifyBeforeRelease();
             await await Task.WhenAny(_run.EndAsync(result), _stopsInOutage.Task);
         }
     }

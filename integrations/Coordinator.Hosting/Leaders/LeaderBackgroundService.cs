@@ -22,7 +22,8 @@ public abstract class LeaderBackgroundService
     /// <param name="stoppingToken">
     /// A token that is canceled when the host stops, when background work is disabled, when the leader is requested to
     /// resign, or when the leadership is handed over or lost. If the leadership is lost, the token is canceled before
-    /// another instance can become the leader. The token is also canceled after this method has ended.
+    /// another instance can become the leader. The token is also canceled after this method has ended and its
+    /// service scope has been disposed.
     /// </param>
     /// <returns>A task that represents the work.</returns>
     protected abstract Task ExecuteAsync(HoldingHandle leadership, CancellationToken stoppingToken);

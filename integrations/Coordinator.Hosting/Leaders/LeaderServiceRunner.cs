@@ -146,7 +146,6 @@ internal sealed class LeaderServiceRunner<TService>(
         finally
         {
             state.Leadership = null;
-            leadership.NotifyBeforeRelease();
         }
         LeaderServiceLog.LeadsNoLonger(log, state.Name, disabled.IsCancellationRequested ? "background work was disabled." : ReasonOf(leadership, stopping));
         return (false, null);

@@ -92,10 +92,6 @@ internal sealed class StartupTaskRunner(
             JobLog.TaskLost(log, task.Name);
             return false;
         }
-        finally
-        {
-            held.NotifyBeforeRelease();
-        }
         string duration = DurationFormat.Of(time.GetElapsedTime(began));
         JobLog.TaskEnded(log, task.Name, duration);
         return true;
