@@ -31,6 +31,8 @@ internal static class GrainLockLabel
             + "also share the locks of their fenced grains. Give the grains different keys, or override FenceName.";
     }
 
+    public static bool NamesService(string label) => ServiceIn(label) is not null;
+
     /// <summary>Returns null for the label of an earlier version, or of a holder that is not a grain.</summary>
     private static string? ServiceIn(string label)
     {

@@ -72,6 +72,7 @@ public sealed class SingletonHealthTests(InProcessGroupFixture coordinator) : IC
 
         Assert.Contains("\"grain/loopsingleton/main\" is held by", report, StringComparison.Ordinal);
         Assert.Contains("FenceName", report, StringComparison.Ordinal);
+        Assert.DoesNotContain(nameof(LockNotAcquiredException), report, StringComparison.Ordinal);
         Assert.Null(shipping.Work.Last(typeof(LoopSingleton)));
     }
 

@@ -1,3 +1,4 @@
+using Coordinator.Client;
 using Coordinator.Client.Telemetry;
 using Coordinator.InApplication;
 using Coordinator.Server.Orleans;
@@ -18,6 +19,7 @@ internal sealed class SingletonGrainActivator(
     : IHostedLifecycleService, IDisposable
 {
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
 
     private readonly ILogger _log = logs.CreateLogger(SingletonGrainLog.Category);
     private readonly CancellationTokenSource _stopping = new();
@@ -29,11 +31,13 @@ internal sealed class SingletonGrainActivator(
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>Starts the calls after the silo and the application's startup tasks.</summary>
-    public Task StartedAsync(CancellationToken cancellationToken)
+    public async Task StartedAsync(CancellationToken cancellationToken)
     {
         singleton.SetObserved(work.IsEnabled);
         _running = Task.Run(() => RunAsync(_stopping.Token), CancellationToken.None);
-        return diagnoser.AdoptReportsAsync(singleton, cancellationToken);
+        // An unresponsive silo must not delay the startup. A report that arrives later is still adopted.
+        await diagnoser.AdoptReportsAsync(singleton, cancellationToken).WaitAsync(ReportTimeout, CancellationToken.None)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public async Task StoppingAsync(CancellationToken cancellationToken)
@@ -83,7 +87,7 @@ internal sealed class SingletonGrainActivator(
         catch (Exception e) when (!stopping.IsCancellationRequested)
         {
             string summary = work.Summarize(e);
-            singleton.RecordFailure(summary);
+            singleton.RecordFailure(summary, isLockConflict: e is LockNotAcquiredException);
             if (!IsTransient(e) && Interlocked.Exchange(ref _hasLoggedFailure, 1) == 0)
                 SingletonGrainLog.ActivationFailed(_log, singleton.Name, summary);
         }

@@ -65,11 +65,14 @@ internal sealed class SingletonGrainDiagnoser(SingletonSiloClient silos, IGrainF
         // Only a silo that has tried to activate the grain knows an overridden FenceName.
         if (singleton.LockName is null)
             await AdoptReportsAsync(singleton, stopping);
-        if (singleton.LockName is { } name)
-            singleton.RecordLockStatus(await DescribeLockAsync(name, stopping));
+        if (singleton.LockName is not { } name)
+            return;
+
+        (string status, bool namesHolder) = await DescribeLockAsync(name, stopping);
+        singleton.RecordLockStatus(status, namesHolder);
     }
 
-    private async Task<string> DescribeLockAsync(string name, CancellationToken stopping)
+    private async Task<(string Status, bool NamesHolder)> DescribeLockAsync(string name, CancellationToken stopping)
     {
         using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         timeout.CancelAfter(QueryTimeout);
@@ -77,19 +80,21 @@ internal sealed class SingletonGrainDiagnoser(SingletonSiloClient silos, IGrainF
         {
             HoldingDescription? held = await grains.GetCoordinator().Locks.DescribeAsync(name, timeout.Token);
             if (held is not { Holders.Count: > 0 })
-                return $"Its lock \"{name}\" is free.";
+                return ($"Its lock \"{name}\" is free.", false);
 
             string remedy = GrainLockLabel.ExplainConflict(held, cluster.Value.ServiceId)
                 ?? "If the holder is stuck, restart its silo or force the release of the lock.";
-            return $"Its lock {held} {remedy}";
+            if (!GrainLockLabel.NamesService(held.Holders[0].Label))
+                remedy = $"The holder's label has no service ID, so the holder can belong to another application. {remedy}";
+            return ($"Its lock {held} {remedy}", true);
         }
         catch (OperationCanceledException) when (!stopping.IsCancellationRequested)
         {
-            return $"The holder of its lock \"{name}\" is unknown, because Coordinator did not respond to this silo.";
+            return ($"The holder of its lock \"{name}\" is unknown, because Coordinator did not respond to this silo.", false);
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or ArgumentException)
         {
-            return $"The holder of its lock \"{name}\" is unknown. {e.Message}";
+            return ($"The holder of its lock \"{name}\" is unknown. {e.Message}", false);
         }
     }
 }

@@ -43,9 +43,10 @@ internal sealed class SingletonGrainState(Type grainInterface, IdSpan key) : ISi
 
     public void RecordResponse() => Update(_ => new Observation(Stopwatch.GetTimestamp()) { HasResponded = true });
 
-    public void RecordFailure(string summary) => Update(observation => observation with { Failure = summary });
+    public void RecordFailure(string summary, bool isLockConflict) =>
+        Update(observation => observation with { Failure = summary, IsLockConflict = isLockConflict });
 
-    public void RecordLockStatus(string status) => Update(observation => observation with { LockStatus = status });
+    public void RecordLockStatus(string status, bool namesHolder) => Update(observation => observation with { LockStatus = status, NamesHolder = namesHolder });
 
     /// <summary>Adopts another silo's view, so that a new silo does not hide an outage that began before it.</summary>
     public void Adopt(SingletonGrainReport report)
@@ -68,7 +69,7 @@ internal sealed class SingletonGrainState(Type grainInterface, IdSpan key) : ISi
         [
             $"The grain has not been active for {duration}.",
             observation.LockStatus,
-            observation.Failure is null ? null : $"The last call failed with {observation.Failure}",
+            observation is { Failure: null } or { IsLockConflict: true, NamesHolder: true } ? null : $"The last call failed with {observation.Failure}",
         ];
         return string.Join(' ', sentences.OfType<string>());
     }
@@ -86,7 +87,13 @@ internal sealed class SingletonGrainState(Type grainInterface, IdSpan key) : ISi
 
         public string? Failure { get; init; }
 
+        /// <summary>Whether the failure only reports that the lock was not acquired.</summary>
+        public bool IsLockConflict { get; init; }
+
         public string? LockStatus { get; init; }
+
+        /// <summary>Whether the lock status names the lock's holder.</summary>
+        public bool NamesHolder { get; init; }
 
         public TimeSpan InactiveTime => Stopwatch.GetElapsedTime(Since);
     }
