@@ -34,7 +34,7 @@ install_tools() {
   have_postgres || install postgresql || unavailable PostgreSQL "its installation" || code=1
   command -v helm >/dev/null || install_helm || unavailable Helm "the tests that render the chart" || code=1
 
-  for tool in chromium:chromium pgbouncer:pgbouncer python3:python3 node:nodejs npm:npm ip:iproute2 nft:nftables; do
+  for tool in chromium:chromium pgbouncer:pgbouncer python3:python3 node:nodejs npm:npm ip:iproute2 nft:nftables promtool:prometheus; do
     PATH=$PATH:/usr/sbin command -v "${tool%:*}" >/dev/null || install "${tool#*:}" || unavailable "${tool%:*}" "the tests that use it" || code=1
   done
 

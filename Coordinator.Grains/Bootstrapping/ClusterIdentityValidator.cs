@@ -78,7 +78,7 @@ internal sealed class ClusterIdentityValidator(
 
     private bool Wait(string why)
     {
-        notice.Report(why);
+        notice.ReportOrdinary(why);
         return false;
     }
 }

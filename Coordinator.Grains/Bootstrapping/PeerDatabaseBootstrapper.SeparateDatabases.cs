@@ -119,9 +119,19 @@ internal sealed partial class PeerDatabaseBootstrapper
             // error, so that the next attempt queries it again.
             foreach (Task<StoredSilo> failed in ended.Where(claim => !claim.IsCompletedSuccessfully))
                 await failed;
-            OrleansLog.FoundingWaits(log, "No reachable database knows the cluster. A new cluster is bootstrapped when all databases are reachable.");
-            await Task.WhenAny(claims.Select(claim => claim.Stored).Except(ended));
+            await WaitForDatabaseAsync(Task.WhenAny(claims.Select(claim => claim.Stored).Except(ended)), time, log);
         }
+    }
+
+    private static async Task WaitForDatabaseAsync(Task responded, TimeProvider time, ILogger log)
+    {
+        await responded.WaitAsync(BootstrapWaitReporter.MaxOrdinaryWait, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (responded.IsCompleted)
+            return;
+
+        OrleansLog.FoundingWaits(
+            log, LogLevel.Warning, "No reachable database knows the cluster. A new cluster is bootstrapped when all databases are reachable.");
+        await responded;
     }
 
     private async Task FollowAsync(Claim late, CancellationToken cancellationToken)

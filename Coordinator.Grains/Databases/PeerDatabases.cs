@@ -115,6 +115,7 @@ internal sealed class PeerDatabases(
         {
             ClockOffset = known.Select(health => health.ClockOffset).MaxBy(offset => offset?.Duration()),
             RecentRejection = shared?.RecentRejection,
+            PeerDatabases = locations.IsShared ? [] : [.. names.Select(name => (name, Find(name) is { IsResponsive: true, Health.Available: true }))],
             Outage = string.Join(' ', known.Select(health => health.Outage).OfType<string>()) is { Length: > 0 } outages ? outages : null,
             UpgradeWarning = string.Join(' ', known.Select(health => health.UpgradeWarning).OfType<string>()) is { Length: > 0 } warnings ? warnings : null,
             Slowness = string.Join(' ', known.Select(health => health.Slowness).OfType<string>()) is { Length: > 0 } slow ? slow : null,

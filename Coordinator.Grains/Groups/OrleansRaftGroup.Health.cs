@@ -2,6 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Raft;
+using Coordinator.Replica.Storage;
 using Orleans.Runtime;
 
 namespace Coordinator.Grains;
@@ -43,6 +44,10 @@ internal sealed partial class OrleansRaftGroup
     public FailureTolerance GetTolerance(GroupStatusView view) =>
         FailureTolerance.Of(view, member => DependenciesOf(view, new PeerId(member.PeerId))).CappedBy(GetMembershipTolerance());
 
+    public FailureTolerance GetSpareServers(GroupStatusView view) => view.Members is [var only]
+        ? GetSuccessors(view, only)
+        : FailureTolerance.Of(view, member => [PeerFailureDomain.Server(FindSilo(new PeerId(member.PeerId))?.ToString())]);
+
     public DatabaseHealth GetDatabaseHealth() => _databases.Health();
 
     private string DurabilityMarkers => _locations.IsShared
@@ -51,6 +56,18 @@ internal sealed partial class OrleansRaftGroup
 
     private (int, string?) GetMembershipTolerance() => Options.Membership?.GetTolerance()
         ?? (_locations.IsShared ? (int.MaxValue, null) : (0, "No peer can start or move without the database of the grain directory."));
+
+    /// <summary>Counts the servers that can take over a group's only peer.</summary>
+    private FailureTolerance GetSuccessors(GroupStatusView view, MemberFact only)
+    {
+        if (!view.IsHealthy(only))
+            return default;
+
+        PeerKey key = new(Group, new PeerId(only.PeerId));
+        SiloAddress? host = FindSilo(key.Peer);
+        int successors = _reports.AvailableSilos().Append(_address).Count(silo => !silo.Equals(host) && _abilities.CanRun(silo, key));
+        return new(successors, successors == 0 ? "No other server can take over the only peer." : null);
+    }
 
     /// <summary>Lists a voter's dependencies. A peer that runs away from its database needs two machines.</summary>
     private IEnumerable<PeerFailureDomain> DependenciesOf(GroupStatusView view, PeerId voter)

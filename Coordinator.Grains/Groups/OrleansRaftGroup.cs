@@ -123,6 +123,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
             Addition = addition,
             AreAllPeersLocal = Options.OwnsMembership ? null : AreAllPeersLocal,
             RenewsStorage = Options.RenewsStorage,
+            IsTakeoverRoutine = true,
             TurnEnded = Hosted.PeerStatusChanged,
         });
     }

@@ -116,7 +116,7 @@ internal static class OrleansGroupExtensions
     {
         OrleansRaftGroupList groups = services.GetRequiredService<OrleansRaftGroupList>();
         RemoteClusterQuery others = services.GetRequiredService<RemoteClusterQuery>();
-        BootstrapWaitReporter notice = new(text => groups.Hosted.Notice(text), GroupLogger(services));
+        BootstrapWaitReporter notice = new(text => groups.Hosted.Notice(text), TimeProvider.System, GroupLogger(services));
         return Create<PeerDatabaseBootstrapper>(
             services, new RestoreOptionsValidator(services.GetRequiredService<OrleansGroupOptions>().Restore, others.QueryOtherSilosAsync, notice),
             new ClusterIdentityValidator(others.QueryOtherSilosAsync, notice, TimeProvider.System), MarkersOf(services), notice,

@@ -16,8 +16,8 @@ internal static partial class OrleansLog
     [LoggerMessage(3100, LogLevel.Warning, "Database {Place} is unavailable: {Problem}")]
     public static partial void DatabaseWaits(ILogger log, string place, string problem);
 
-    [LoggerMessage(3101, LogLevel.Warning, "The cluster has not been found or bootstrapped yet: {Why}")]
-    public static partial void FoundingWaits(ILogger log, string why);
+    [LoggerMessage(EventId = 3101, Message = "The cluster has not been found or bootstrapped yet: {Why}")]
+    public static partial void FoundingWaits(ILogger log, LogLevel level, string why);
 
     [LoggerMessage(3160, LogLevel.Warning, "This instance cannot become the primary. {Why}")]
     public static partial void DatabaseHasOtherOwner(ILogger log, string why);

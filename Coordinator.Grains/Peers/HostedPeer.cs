@@ -78,7 +78,7 @@ internal sealed class HostedPeer : IAsyncDisposable
         if (_loop is { Status: { Service: ServiceState.Stopped } status }
             && status.Detail is not (PeerLoop.OrderlyStop or PeerLoop.HasLeft))
         {
-            GiveUp(status.Detail ?? "The instance has closed its store.");
+            GiveUp(status.Detail ?? "The instance has closed its store.", status.IsReplaced ? LogLevel.Information : LogLevel.Warning);
         }
         else if (_loop is { IsToBeRenewed: true } outdated && Interlocked.Exchange(ref _isOver, 1) == 0)
         {

@@ -34,6 +34,9 @@ internal sealed class SiloGauges : IDisposable
             "coordinator.backup.failing",
             () => monitor.Backups is { } backups ? [new Measurement<int>(backups.Failure is null ? 0 : 1)] : Array.Empty<Measurement<int>>(),
             "{backup}", "1 if this server's last backup attempt failed, otherwise 0.");
+        _meter.CreateObservableGauge(
+            "coordinator.spare_servers", () => monitor.Host?.CountSpareServers() ?? 0,
+            "{server}", "The number of servers that can stop now without an outage, as this server sees it.");
     }
 
     public void Dispose() => _meter.Dispose();

@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Tests.Guarantees.Deployments;
+using Coordinator.Tests.Guarantees.Signals;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Guarantees;
@@ -26,7 +27,7 @@ public sealed class UnprovenDamageTests(ITestOutputHelper output)
     private async Task RunAsync(DeploymentKind kind, bool restarts)
     {
         DeploymentFixture fixture = new();
-        await fixture.RunAsync(kind, output, deployment => FailAndRepairAsync(deployment, restarts));
+        await fixture.RunAsync(kind, EventKind.NeedsOperator, output, deployment => FailAndRepairAsync(deployment, restarts));
         await fixture.DisposeAsync();
     }
 

@@ -75,5 +75,5 @@ public sealed class ClusterIdentityValidatorTests(PostgresServer server) : SiloS
     }
 
     private ClusterIdentityValidator NewStart() =>
-        new(_ => Task.FromResult(_others), new BootstrapWaitReporter(notice => _notice = notice, NullLogger.Instance), _time);
+        new(_ => Task.FromResult(_others), new BootstrapWaitReporter(notice => _notice = notice, _time, NullLogger.Instance), _time);
 }

@@ -176,7 +176,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         {
             var databases = new PeerDatabases(options, places, shared: null, TimeProvider.System, NullLoggerFactory.Instance, NullLogger.Instance);
             Task<IReadOnlyList<SiloClusterIdReport>> Alone(CancellationToken _) => Task.FromResult<IReadOnlyList<SiloClusterIdReport>>([]);
-            var notice = new BootstrapWaitReporter(_ => { }, NullLogger.Instance);
+            var notice = new BootstrapWaitReporter(_ => { }, TimeProvider.System, NullLogger.Instance);
             var bootstrap = new PeerDatabaseBootstrapper(
                 databases, places, options, new RestoreOptionsValidator(null, Alone, notice),
                 new ClusterIdentityValidator(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },

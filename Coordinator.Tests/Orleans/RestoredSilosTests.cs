@@ -140,7 +140,8 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         Assert.Equal(order, cluster.Restore);
         List<string?> reported = [];
         IReadOnlyList<SiloClusterIdReport> others = [new("silo 2", IsBefore: true, Responses: false, ClusterId: null)];
-        RestoreOptionsValidator NewStart() => new(Files, _ => Task.FromResult(others), new BootstrapWaitReporter(reported.Add, NullLogger.Instance));
+        RestoreOptionsValidator NewStart() =>
+            new(Files, _ => Task.FromResult(others), new BootstrapWaitReporter(reported.Add, TimeProvider.System, NullLogger.Instance));
         Task<bool> AgreesAsync(RestoreOptionsValidator start) => start.AgreesAsync(cluster, [database], lacking: [], CancellationToken.None);
 
         // The restored cluster has never had a leader, so an earlier restore attempt must have crashed. This silo may

@@ -195,14 +195,12 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task Without_a_quorum_an_existing_watch_continues_and_a_new_watch_fails_with_NoQuorum()
+    public async Task Without_a_quorum_an_existing_watch_and_a_new_watch_fail_with_NoQuorum()
     {
         await Silo.DisposeAsync();
         Silo = await StartAsync(leaderTimeout: TimeSpan.FromSeconds(1));
         await WriteAsync("a");
-        using var leave = new CancellationTokenSource();
-        await using IAsyncEnumerator<WatchPage> pages =
-            Gateway.WatchAsync(Config("a", 0), leave.Token).GetAsyncEnumerator();
+        await using IAsyncEnumerator<WatchPage> pages = Gateway.WatchAsync(Config("a", 0), _timeout.Token).GetAsyncEnumerator();
         await NextAsync(pages);
         Task<ErrorCode> begun = EndOfAsync(pages);
 
@@ -210,9 +208,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
             peer.Post(new PeerLoopInput.Halt(ServiceState.Stopped, "stopped by the test"));
 
         Assert.Equal(ErrorCode.NoQuorum, await EndOfAsync(Config("a", 0)));
-        Assert.False(begun.IsCompleted);
-        await leave.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => begun);
+        Assert.Equal(ErrorCode.NoQuorum, await begun);
     }
 
     [Fact]

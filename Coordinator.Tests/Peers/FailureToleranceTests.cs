@@ -30,6 +30,12 @@ public sealed class FailureToleranceTests
     [Fact]
     public void Membership_caps_the_tolerance() => Assert.Equal(new(0, "One copy."), new FailureTolerance(1, null).CappedBy((0, "One copy.")));
 
+    [Theory]
+    [InlineData(14, 1, null)]
+    [InlineData(15, 0, "The version of a, b is too old to run the cluster.")]
+    public void Servers_that_cannot_run_the_feature_level_cap_the_tolerance(int level, int failures, string? limitedBy) =>
+        Assert.Equal(new(failures, limitedBy), new FailureTolerance(1, null).CappedByVersions([new("b", 14), new("a", 14)], level));
+
     private static FailureTolerance Of(int voters, string words, Func<char, PeerFailureDomain> dependencyOf) =>
         FailureTolerance.Of(voters, words.Split(' ').Index().ToDictionary(word => word.Index + 1L, word => word.Item.Select(dependencyOf)));
 }

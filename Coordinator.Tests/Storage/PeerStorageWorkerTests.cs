@@ -74,8 +74,8 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
     [InlineData(7, 7, "The database was rolled back: it has activation 7")]
     [InlineData(7, 6, "The database was rolled back: it has activation 7")]
     [InlineData(8, 9, "The database was rolled back: it has activation 8")]
-    [InlineData(8, 8, "Activation 8 has taken over this store")]
-    [InlineData(9, 6, "Activation 9 has taken over this store")]
+    [InlineData(8, 8, "Replaced { Epoch = 8 }")]
+    [InlineData(9, 6, "Replaced { Epoch = 9 }")]
     public async Task Worker_reports_a_durability_marker_newer_than_its_activation_before_the_peer_starts_serving(
         long stored, long held, string saying)
     {
@@ -90,7 +90,6 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
         string why = await PostedAsync() switch
         {
             PeerLoopInput.RolledBack found => found.Why,
-            PeerLoopInput.Halt { State: ServiceState.Stopped } stopped => stopped.Why,
             var other => $"{other}",
         };
         Assert.StartsWith(saying, why, StringComparison.Ordinal);

@@ -29,7 +29,7 @@ public sealed partial class MetricsPageTests
     }
 
     private static bool IsLabel(string name) =>
-        name is "coordinator_group" or "coordinator_peer" or "coordinator_folder" or "coordinator_operation" or "coordinator_kind";
+        name is "coordinator_group" or "coordinator_peer" or "coordinator_folder" or "coordinator_operation" or "coordinator_kind" or "coordinator_database";
 
     private static string Read(string file) => File.ReadAllText(Path.Combine(RepositoryRoot.Path, file));
 

@@ -47,7 +47,9 @@ tests:
         eval_time: 9m
         exp_alerts:
           - exp_labels: { severity: critical, instance: b, coordinator_folder: data }
-            exp_annotations: { summary: "Only 1GiB of disk space is free for data on b" }
+            exp_annotations:
+              summary: "Only 1GiB of disk space is free for data on b"
+              description: "This alert watches only the server's own folders. Monitor the disks of an external PostgreSQL separately."
       - alertname: CoordinatorBackupOverdue
         eval_time: 9m
         exp_alerts: []

@@ -40,6 +40,14 @@ groups:
         annotations:
           summary: "Group {{ $labels.coordinator_group }} becomes unavailable if one more peer fails"
 
+      # A server that is cut off reports 0, so the highest value counts. A single server never has a spare.
+      - alert: CoordinatorNoServerToSpare
+        expr: max(coordinator_spare_servers) == 0 and on () count(up{job="coordinator"}) > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Stopping a Coordinator server can cause an outage"
+
       - alert: CoordinatorPeerNotRunning
         expr: coordinator_peer_running == 0
         for: 5m
@@ -60,8 +68,17 @@ groups:
         annotations:
           summary: "Group {{ $labels.coordinator_group }} has frequent leader elections"
 
+      # Every server reports every peer's database. The majority decides, because a server can be cut off.
+      - alert: CoordinatorPeerDatabaseDown
+        expr: avg by (coordinator_database) (coordinator_database_available) <= 0.5
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Database {{ $labels.coordinator_database }} is unavailable"
+
+      # A server continues without another peer's database. If too many fail, CoordinatorGroupNotReady fires.
       - alert: CoordinatorDatabaseUnusable
-        expr: coordinator_database_usable == 0
+        expr: coordinator_database_usable == 0 unless on (instance) coordinator_database_available == 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -86,6 +103,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Only {{ $value | humanize1024 }}B of disk space is free for {{ $labels.coordinator_folder }} on {{ $labels.instance }}"
+          description: "This alert watches only the server's own folders. Monitor the disks of an external PostgreSQL separately."
 
       - alert: CoordinatorConfigurationNearlyFull
         expr: max by (coordinator_group) (coordinator_group_configuration_used) >= 80

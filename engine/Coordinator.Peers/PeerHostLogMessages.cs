@@ -16,11 +16,15 @@ internal static partial class PeerHostLogMessages
     /// </summary>
     private const long LongSilenceUs = 5_000_000;
 
-    public static void PeerChanged(ILogger log, ReplicaStatus before, ReplicaStatus now)
+    public static void PeerChanged(ILogger log, ReplicaStatus before, ReplicaStatus now, bool isTakeoverRoutine)
     {
         if (now.Detail is PeerLoop.OrderlyStop or PeerLoop.HasLeft)
             return;
-        if (before.Service != now.Service && now.Service is ServiceState.Quarantined or ServiceState.Stopped)
+
+        bool hasHalted = before.Service != now.Service && now.Service is ServiceState.Quarantined or ServiceState.Stopped;
+        if (hasHalted && now.IsReplaced && isTakeoverRoutine)
+            PeerTakenOver(log, KeyOf(now));
+        else if (hasHalted)
             PeerHalted(log, KeyOf(now), now.Service, now.Detail ?? "");
         else if (now.Role == Raft.RaftState.Leader && before.Role != Raft.RaftState.Leader)
             PeerLeads(log, KeyOf(now), now.Term.Value);
@@ -58,6 +62,9 @@ internal static partial class PeerHostLogMessages
 
     [LoggerMessage(3001, LogLevel.Critical, "Store {Peer} is {State}: {Why}")]
     public static partial void PeerHalted(ILogger log, PeerKey peer, ServiceState state, string why);
+
+    [LoggerMessage(3058, LogLevel.Information, "Another process has taken over store {Peer}")]
+    private static partial void PeerTakenOver(ILogger log, PeerKey peer);
 
     [LoggerMessage(3002, LogLevel.Critical, "Store {Peer} is stopping because an invariant was violated")]
     public static partial void PeerBroken(ILogger log, string peer, Exception broken);

@@ -258,6 +258,7 @@ public sealed class ReplicaMachine
         LeasesHeldBackUntilMs = _leaseGracePeriodEnd.ToUnixMs(_replica.State.Holdings.LeasesHeldBackUntilUs),
         Watches = _watches.OpenCount,
         IsOutdated = _rollbackDetector.IsOutdated,
+        IsReplaced = _service.IsReplaced,
         IsQuiesced = IsQuiesced,
         IsCatchingUp = !IsLeader && _peers.LeadersCommitIndex - State.AppliedIndex > _replica.Options.PromotionLagMax,
         PossibleLevel = !IsLeader ? 0 : State.FeatureLevel >= _replica.Options.SupportedLevel ? State.FeatureLevel : _levelUpgrader.LevelOfAll(),
@@ -461,8 +462,7 @@ public sealed class ReplicaMachine
         }
         else if (stored > own)
         {
-            Halt(ServiceState.Stopped,
-                $"Activation {stored} has taken over from activation {own}, because another server uses this database. Stop one of the servers.");
+            Replaced(stored.Value);
         }
         else if (stored is null)
         {
@@ -473,6 +473,9 @@ public sealed class ReplicaMachine
             WentBack($"The database was rolled back: it stores activation {stored}, but activation {_ownership.ExpectedEpoch} is known to exist.");
         }
     }
+
+    /// <summary>Stops the replica, because the activation with the given epoch has taken over its peer.</summary>
+    internal void Replaced(long epoch) => _service.OnReplaced(epoch);
 
     /// <summary>
     /// Reports an epoch from a database server whose timeline the peer has not verified. Such a read confirms nothing,

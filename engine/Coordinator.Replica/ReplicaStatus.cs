@@ -79,6 +79,9 @@ public sealed record ReplicaStatus(
     /// <summary>Whether the replica is quarantined because its storage was rolled back.</summary>
     public bool IsOutdated { get; init; }
 
+    /// <summary>Whether the replica has stopped because a newer activation has taken over its peer.</summary>
+    internal bool IsReplaced { get; init; }
+
     /// <summary>The number of current grants of locks, semaphores, elections and leases.</summary>
     public int Holdings { get; init; }
 

@@ -2,6 +2,7 @@ using Coordinator.Contracts;
 using Coordinator.Replica.State;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Http;
+using Coordinator.Server.Instances;
 using Coordinator.Silo.Backups;
 using ClockOffset = Coordinator.Peers.ClockOffset;
 using ProgramVersion = Coordinator.Peers.BuildVersion;
@@ -10,7 +11,7 @@ namespace Coordinator.Silo.Hosting;
 
 /// <summary>
 /// Checks once a minute for problems with disks, clocks, the certificate, permissions, database settings, configuration
-/// size and backups. A slow database is reported within seconds.
+/// size and backups. A slow database and an outdated server are reported within seconds.
 /// </summary>
 /// <remarks>
 /// This class logs when a problem begins and ends, and maintains the list of warnings for the status page. The checks
@@ -22,7 +23,7 @@ internal sealed class SiloWarningMonitor(
     IReadOnlyList<string> folders, ServerCertificate? certificate, SiloWarnings warnings, ILogger logger, TimeProvider time) : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan SlownessInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan UrgentInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// A warning is reported when a request has waited this long for a lock. Such a long wait suggests that the request
@@ -40,6 +41,7 @@ internal sealed class SiloWarningMonitor(
     private bool _isHeldBack;
     private string? _encryptsOtherwise;
     private string? _slowness;
+    private IReadOnlyList<string> _outdated = [];
     private readonly TaskCompletionSource _serves = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _running = Task.CompletedTask;
 
@@ -99,6 +101,7 @@ internal sealed class SiloWarningMonitor(
         if (_mayAllAdminister)
             found.Add(Warning("AllAdminister", "No access policy is enabled, so every authenticated caller can administer the cluster."));
         CheckSecretKeys(found);
+        CheckVersions(found);
         CheckHoldBack(found);
         CheckClocks(found);
         CheckDatabase(found);
@@ -124,9 +127,9 @@ internal sealed class SiloWarningMonitor(
             {
                 (long checkedAt, bool served) = (time.GetTimestamp(), _serves.Task.IsCompleted);
                 await CheckAsync();
-                while (served == _serves.Task.IsCompleted && time.GetElapsedTime(checkedAt) < Interval && Host?.DatabaseHealth?.Slowness == _slowness)
+                while (served == _serves.Task.IsCompleted && time.GetElapsedTime(checkedAt) < Interval && !HasUrgentChange())
                 {
-                    Task delay = Task.Delay(SlownessInterval, time, _stopping.Token);
+                    Task delay = Task.Delay(UrgentInterval, time, _stopping.Token);
                     await (served ? delay : await Task.WhenAny(delay, _serves.Task));
                 }
             }
@@ -135,6 +138,26 @@ internal sealed class SiloWarningMonitor(
         {
             // The silo is stopping.
         }
+    }
+
+    private bool HasUrgentChange() => Host?.DatabaseHealth?.Slowness != _slowness || !FindOutdated().SequenceEqual(_outdated);
+
+    private IReadOnlyList<string> FindOutdated() => Host?.FindOutdatedInstances() ?? [];
+
+    private void CheckVersions(List<SiloWarning> found)
+    {
+        IReadOnlyList<string> before = _outdated;
+        _outdated = FindOutdated();
+        string names = string.Join(", ", _outdated);
+        if (_outdated.Count > 0)
+            found.Add(Warning("ServerOutdated", $"{InstanceLogMessages.OutdatedAdvice}: {names}."));
+
+        if (_outdated.SequenceEqual(before))
+            return;
+        if (_outdated.Count > 0)
+            InstanceLogMessages.InstancesAreOutdated(logger, names);
+        else
+            InstanceLogMessages.NoInstanceIsOutdated(logger);
     }
 
     private async Task CheckPermissionsAsync()

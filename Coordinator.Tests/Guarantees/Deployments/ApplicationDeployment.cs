@@ -1,11 +1,14 @@
 using System.Collections.Concurrent;
 using Coordinator.Benchmarks.Matrix.Load;
 using Coordinator.Client;
+using Coordinator.Hosting;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Guarantees.Signals;
 using Coordinator.Tests.Upgrade;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Npgsql;
 
 namespace Coordinator.Tests.Guarantees.Deployments;
@@ -21,6 +24,8 @@ internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionB
     private readonly TestSiloFolder _home = new();
     private readonly List<IHost> _instances = [];
     private readonly ConcurrentQueue<string> _log = [];
+    private readonly ConcurrentQueue<string> _newLog = [];
+    private readonly ConcurrentQueue<ISignalSource> _instanceSources = [];
     private string _connectionString = "";
     private DatabaseRoute? _route;
     private UserProcess? _process;
@@ -30,6 +35,8 @@ internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionB
     public override string HolderArguments => $"{_connectionString}\n{_home.Folder}\n{kind}";
 
     public override string Log => string.Join('\n', _log);
+
+    public override IEnumerable<ISignalSource> SignalSources => release is null ? _instanceSources.Append(new HttpSignalSource(Urls[0])) : _instanceSources;
 
     protected override string[] Urls => [$"{_home.Address}coordinator"];
 
@@ -52,16 +59,21 @@ internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionB
 
     public override async Task<CoordinatorClient> ConnectAsync(Action<CoordinatorClientOptions>? configure = null)
     {
-        _instances.Add(GuaranteesPrograms.CreateBuilder(_connectionString, _home.Folder, $"{kind}", configure).Build());
+        HostApplicationBuilder builder = GuaranteesPrograms.CreateBuilder(_connectionString, _home.Folder, $"{kind}", configure);
+        builder.Logging.Services.AddSingleton<ILoggerProvider>(_ => new ConsoleFormatLoggerProvider(Record));
+        builder.Services.AddHealthChecks().AddCoordinator();
+        _instances.Add(builder.Build());
         await _instances[^1].StartAsync();
         CoordinatorClient client = _instances[^1].Services.GetRequiredService<CoordinatorClient>();
         await UntilServedAsync(client);
+        _instanceSources.Enqueue(new InstanceSignalSource($"instance {_instances.Count}", _instances[^1].Services));
         return client;
     }
 
     public override async Task CloseClientsAsync()
     {
         await base.CloseClientsAsync();
+        _instanceSources.Clear();
         foreach (IHost instance in _instances)
         {
             await instance.StopAsync();
@@ -88,6 +100,14 @@ internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionB
         return _route!.CutAsync();
     }
 
+    public override string TakeNewLog()
+    {
+        List<string> lines = [];
+        while (_newLog.TryDequeue(out string? line))
+            lines.Add(line);
+        return string.Join('\n', lines);
+    }
+
     public override Task KillProcessesAsync() => SignalLeaderAsync(UnixSignal.Kill);
 
     public override async Task StartProcessesAsync()
@@ -96,7 +116,7 @@ internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionB
         {
             string? assembly = release is null ? null : await release.LoadProgramAsync();
             _process = UserProcess.Start(ServingInstanceProgram.Name, $"{_route!.ConnectionString}\n{_home.Folder}\n{kind}\n{_home.Address}", assembly);
-            _exit = _process.FollowAsync(_log.Enqueue);
+            _exit = _process.FollowAsync(release is null ? Record : _log.Enqueue);
         }
         Assert.False(_exit.IsCompleted, "The instance exited unexpectedly.");
         UnixSignals.Send(_process.Pid, UnixSignal.Continue);
@@ -123,6 +143,12 @@ internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionB
             await _route.DisposeAsync();
         await base.DisposeAsync();
         _home.Dispose();
+    }
+
+    private void Record(string line)
+    {
+        _log.Enqueue(line);
+        _newLog.Enqueue(line);
     }
 
     private static async Task UntilServedAsync(CoordinatorClient client)

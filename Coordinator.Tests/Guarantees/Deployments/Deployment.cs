@@ -1,6 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Peers.Storage;
 using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Guarantees.Signals;
 using Coordinator.Tests.Postgres;
 using Coordinator.Tests.Upgrade;
 using Npgsql;
@@ -26,6 +27,9 @@ internal abstract class Deployment : IAsyncDisposable
 
     /// <summary>The output of the processes, for the report of a failed test.</summary>
     public abstract string Log { get; }
+
+    /// <summary>The processes of this version, including the failed ones. This property is thread-safe.</summary>
+    public abstract IEnumerable<ISignalSource> SignalSources { get; }
 
     /// <summary>The addresses for remote clients, starting with the leader's.</summary>
     protected abstract string[] Urls { get; }
@@ -64,6 +68,15 @@ internal abstract class Deployment : IAsyncDisposable
     public abstract Task SignalLeaderAsync(UnixSignal signal);
 
     public abstract Task CutLeaderFromDatabaseAsync();
+
+    /// <summary>Returns what the processes of this version have logged since the previous call.</summary>
+    public abstract string TakeNewLog();
+
+    /// <summary>Asserts that no process claims a spare server for long after one of three has failed.</summary>
+    public virtual Task AssertNoSpareServerAsync() => Task.CompletedTask;
+
+    /// <summary>Asserts that the processes report the spare servers that the repaired deployment has.</summary>
+    public virtual Task AssertSpareServersAsync() => Task.CompletedTask;
 
     public abstract Task KillProcessesAsync();
 

@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Guarantees.Signals;
 using Coordinator.Tests.Postgres;
 using Xunit.Abstractions;
 
@@ -19,7 +20,7 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
     private static readonly TimeSpan OutageTtl = TimeSpan.FromMinutes(2);
 
     [Fact]
-    public Task The_leader_stops() => TakeOverAsync(deployment => deployment.SignalLeaderAsync(UnixSignal.Terminate));
+    public Task The_leader_stops() => TakeOverAsync(deployment => deployment.SignalLeaderAsync(UnixSignal.Terminate), EventKind.Planned);
 
     [Fact]
     public Task The_leader_is_killed() => TakeOverAsync(deployment => deployment.SignalLeaderAsync(UnixSignal.Kill));
@@ -58,8 +59,8 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
         await FailedHolderScenario.RunAsync(await deployment.ConnectAsync(), deployment.HolderArguments, KindOf(GetType()) == DeploymentKind.OwnSilos));
 
     [Fact]
-    public Task A_lease_expires() =>
-        RunAsync(async deployment => await ExpiryScenario.ExpireLeaseAsync(await deployment.ConnectAsync(), await deployment.ConnectAsync()));
+    public Task A_lease_expires() => RunAsync(
+        async deployment => await ExpiryScenario.ExpireLeaseAsync(await deployment.ConnectAsync(), await deployment.ConnectAsync()), EventKind.Planned);
 
     [Fact]
     public Task A_watch_falls_behind_the_buffer() =>
@@ -80,9 +81,15 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
     }
 
     /// <summary>Requires that clients with default options keep their locks, and that no request fails.</summary>
-    private Task TakeOverAsync(Func<Deployment, Task> failAsync) => RunAsync(async deployment =>
-        await new GuaranteesScenario(await deployment.ConnectAsync(), await deployment.ConnectAsync())
-            .RunAsync(() => failAsync(deployment), deployment.RepairAsync));
+    private Task TakeOverAsync(Func<Deployment, Task> failAsync, EventKind kind = EventKind.HealsItself) => RunAsync(
+        async deployment => await new GuaranteesScenario(await deployment.ConnectAsync(), await deployment.ConnectAsync()).RunAsync(
+            async () =>
+            {
+                await failAsync(deployment);
+                await deployment.AssertNoSpareServerAsync();
+            },
+            deployment.RepairAsync),
+        kind);
 
     private Task RestartAsync(Func<Deployment, Task> meanwhileAsync) => RunAsync(deployment =>
         new GuaranteesScenario(deployment.ConnectRemotely(OutlastOutage), deployment.ConnectRemotely(OutlastOutage), OutageTtl).RunAsync(async () =>
@@ -92,5 +99,6 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
             await deployment.StartProcessesAsync();
         }));
 
-    private Task RunAsync(Func<Deployment, Task> test) => fixture.RunAsync(KindOf(GetType()), output, test);
+    private Task RunAsync(Func<Deployment, Task> test, EventKind kind = EventKind.HealsItself) =>
+        fixture.RunAsync(KindOf(GetType()), kind, output, test);
 }

@@ -1,8 +1,12 @@
+using Coordinator.Tests.Guarantees.Signals;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Guarantees.Deployments;
 
-/// <summary>Passes one cluster from each test of a class to the next, and replaces it after a failed test.</summary>
+/// <summary>
+/// Passes one cluster from each test of a class to the next, and replaces it after a failed test. The fixture also
+/// checks the health checks, metrics and logs that an operator sees during each test.
+/// </summary>
 public sealed class DeploymentFixture : IAsyncLifetime
 {
     private Deployment? _deployment;
@@ -15,15 +19,24 @@ public sealed class DeploymentFixture : IAsyncLifetime
             await deployment.DisposeAsync();
     }
 
-    internal async Task RunAsync(DeploymentKind kind, ITestOutputHelper output, Func<Deployment, Task> test)
+    internal async Task RunAsync(DeploymentKind kind, EventKind eventKind, ITestOutputHelper output, Func<Deployment, Task> test)
     {
         bool isNew = _deployment is null;
         Deployment deployment = _deployment ??= Deployment.Create(kind);
         try
         {
-            await (isNew ? deployment.StartAsync() : deployment.RepairAsync());
-            await test(deployment);
+            if (isNew)
+                await deployment.StartAsync();
+
+            await using (HealthObserver health = new(() => deployment.SignalSources))
+            {
+                await test(deployment);
+                await deployment.RepairAsync();
+                await health.AssertTrueAsync();
+                await deployment.AssertSpareServersAsync();
+            }
             await deployment.CloseClientsAsync();
+            LogAssert.Matches(eventKind, deployment.TakeNewLog());
         }
         catch
         {

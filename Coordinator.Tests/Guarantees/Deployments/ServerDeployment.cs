@@ -1,5 +1,8 @@
+using System.Diagnostics;
+using System.Text;
 using System.Text.Json;
 using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Guarantees.Signals;
 
 namespace Coordinator.Tests.Guarantees.Deployments;
 
@@ -12,12 +15,17 @@ internal sealed class ServerDeployment(DeploymentKind kind) : Deployment
     private readonly List<string> _connectionStrings = [];
     private readonly List<DatabaseRoute> _routes = [];
     private readonly List<SiloProcess> _started = [];
+    private readonly Dictionary<SiloProcess, int> _logTaken = [];
     private int _leader;
     private bool _isFirstDatabaseDown;
 
     public override string HolderArguments => Urls[^1];
 
     public override string Log => string.Join('\n', _started.Select(process => $"Server at {process.Home.Address}:\n{process.Output}"));
+
+    public HttpSignalSource[] Servers => [.. _servers.Select(server => new HttpSignalSource(server.Url))];
+
+    public override IEnumerable<ISignalSource> SignalSources => Servers;
 
     protected override string[] Urls => [.. _servers[_leader..].Concat(_servers[.._leader]).Select(server => server.Url)];
 
@@ -59,6 +67,35 @@ internal sealed class ServerDeployment(DeploymentKind kind) : Deployment
             _ => Databases[_leader].KillAsync(),
         });
     }
+
+    public override string TakeNewLog()
+    {
+        StringBuilder log = new();
+        foreach (SiloProcess process in _started)
+        {
+            string output = process.Output;
+            log.Append(output.AsSpan(_logTaken.GetValueOrDefault(process)));
+            _logTaken[process] = output.Length;
+        }
+        return log.ToString();
+    }
+
+    public override async Task AssertNoSpareServerAsync()
+    {
+        long failedAt = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            bool isOverdue = Stopwatch.GetElapsedTime(failedAt) > HealthObserver.DetectionTime;
+            int?[] reported = await ReadSpareServersAsync();
+            if (reported.Max() == 0)
+                return;
+            TimingAssert.True(!isOverdue, $"The servers report these spare servers during a failure: {string.Join(", ", reported)}");
+            await Task.Delay(200);
+        }
+    }
+
+    public override Task AssertSpareServersAsync() => UntilAsync(
+        async () => (await ReadSpareServersAsync()).All(reported => reported == _servers.Count / 2), "each server reports the spare servers");
 
     public override Task KillProcessesAsync() => Task.WhenAll(_servers.Select(async server =>
     {
@@ -105,6 +142,12 @@ internal sealed class ServerDeployment(DeploymentKind kind) : Deployment
             await route.DisposeAsync();
         _servers.ForEach(server => server.Home.Dispose());
         await base.DisposeAsync();
+    }
+
+    private async Task<int?[]> ReadSpareServersAsync()
+    {
+        using CancellationTokenSource timeout = new(HealthObserver.ProbeTimeout);
+        return await Task.WhenAll(Servers.Select(server => server.ReadSpareServersAsync(timeout.Token)));
     }
 
     /// <summary>Waits until all servers report the same leader and a current peer on each server.</summary>

@@ -13,6 +13,7 @@ internal static class OperatorCommands
     public const string Commands = $"""
           snapshot save FILE [--url URL] [--group N]   save a group to a new snapshot file (default {ListenAddressParser.Default}, 0)
           snapshot save FOLDER --all [--url URL]   save all groups to a new folder, one file per group
+          snapshot save … --allow-stale    save the server's own data without a quorum; it can lack recent changes
           snapshot show FILE|FOLDER        verify a snapshot file, or all files in a folder, and print a summary
           recover plan SILO… [--group N|--all]   show what can be recovered from a group that lost its quorum (read-only)
           recover rebuild FILE SILO… [--group N]   write the recoverable state to a new file for --restore; --yes CLUSTERID skips the prompt
@@ -90,11 +91,11 @@ internal static class OperatorCommands
         Argument<string[]> names = new("names");
         // These options are declared as arrays because each can be repeated on the command line. The last value wins.
         Option<string[]> url = new("--url"), group = new("--group"), yes = new("--yes");
-        Option<bool> all = new("--all") { Arity = ArgumentArity.Zero };
+        Option<bool> all = new("--all") { Arity = ArgumentArity.Zero }, stale = new("--allow-stale") { Arity = ArgumentArity.Zero };
         RecoverOptions recover = new($"Specify at least one remaining server. Usage:\n\n{OperatorCommands.Commands}");
         Command root = new("coordinator")
         {
-            new Command("snapshot") { RequireOptionValues(new Command("save") { path, url, group, all }), new Command("show") { path } },
+            new Command("snapshot") { RequireOptionValues(new Command("save") { path, url, group, all, stale }), new Command("show") { path } },
             new Command("recover") { recover.AddTo(new Command("plan") { yes }, group), recover.AddTo(new Command("rebuild") { path, yes }, group) },
             new Command("certificates") { path, names },
             new Command("health") { names },
@@ -105,7 +106,7 @@ internal static class OperatorCommands
         {
             "save" when !Target().StartsWith("--", StringComparison.Ordinal) => SnapshotSaveCommand.SaveAsync(
                 Target(), GroupOf(Last(group), parsed.GetValue(all)) ?? (parsed.GetValue(all) ? null : 0), Last(url) ?? ListenAddressParser.Default,
-                EnvironmentOptionsReader.Read(), stopping),
+                EnvironmentOptionsReader.Read(), stopping, allowsStale: parsed.GetValue(stale)),
             "show" => SnapshotShowCommand.RunAsync(Target()),
             "plan" => recover.CreateCommand(parsed, Last(group), Console.Out).PlanAsync(stopping),
             // The output path must be the first argument after "rebuild". A later argument could be part of an unquoted

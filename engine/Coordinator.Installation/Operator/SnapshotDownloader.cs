@@ -32,6 +32,12 @@ internal sealed class SnapshotDownloader : IDisposable
         }
     }
 
+    /// <summary>Whether a snapshot can lack recent changes. The server then needs no quorum.</summary>
+    public bool AllowsStale { get; init; }
+
+    /// <summary>The text that is appended to the error if the server has no quorum.</summary>
+    public string AdviceWithoutQuorum { get; init; } = "";
+
     public void Dispose() => _http.Dispose();
 
     /// <summary>Returns the number of groups in the cluster.</summary>
@@ -47,7 +53,7 @@ internal sealed class SnapshotDownloader : IDisposable
     /// <param name="waits">Whether to wait, instead of failing, while the silo sends another snapshot.</param>
     /// <exception cref="StartupException">The download failed.</exception>
     public Task FetchAsync(int group, Stream to, bool waits, CancellationToken stopping) => RequestAsync(
-        $"/v1/groups/{group}/snapshot", waits, async (response, silence) =>
+        $"/v1/groups/{group}/snapshot{(AllowsStale ? "?consistency=serializable" : "")}", waits, async (response, silence) =>
         {
             await using Stream body = await response.Content.ReadAsStreamAsync(silence.Token);
             byte[] piece = new byte[64 * 1024];
@@ -82,7 +88,9 @@ internal sealed class SnapshotDownloader : IDisposable
                 if (!waits || response.StatusCode != HttpStatusCode.TooManyRequests)
                 {
                     string problem = await response.Content.ReadAsStringAsync(silence.Token);
-                    throw new StartupException(ExitCode.Failed, $"{from} rejected the request: {ReasonOf(problem) ?? response.StatusCode.ToString()}");
+                    string reason = ReasonOf(problem) ?? response.StatusCode.ToString();
+                    string advice = reason.StartsWith("NoQuorum:", StringComparison.Ordinal) ? AdviceWithoutQuorum : "";
+                    throw new StartupException(ExitCode.Failed, $"{from} rejected the request: {reason} {advice}".TrimEnd());
                 }
                 await Task.Delay(RetryDelay, silence.Token);
             }

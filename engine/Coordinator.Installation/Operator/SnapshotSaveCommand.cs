@@ -15,17 +15,24 @@ internal static class SnapshotSaveCommand
     /// <param name="path">The new file, or the new folder if all groups are saved.</param>
     /// <param name="group">The group, or <see langword="null"/> for all groups.</param>
     /// <param name="options">The certificate trust settings and the access token.</param>
+    /// <param name="allowsStale">Whether to save the server's own data, which needs no quorum.</param>
     /// <param name="shows">Whether to print a summary.</param>
     /// <exception cref="StartupException">The file or folder already exists, or the download failed.</exception>
     public static async Task SaveAsync(
-        string path, int? group, string url, CoordinatorClientOptions options, CancellationToken stopping, bool shows = true)
+        string path, int? group, string url, CoordinatorClientOptions options, CancellationToken stopping, bool shows = true, bool allowsStale = false)
     {
-        using SnapshotDownloader source = new(url, options);
+        using SnapshotDownloader source = new(url, options)
+        {
+            AllowsStale = allowsStale,
+            AdviceWithoutQuorum = allowsStale ? "" : "To save this server's data, which can lack recent changes, pass --allow-stale.",
+        };
         // With several groups, wait and retry if the silo is busy. The silo sends one snapshot at a time and may not
         // have noticed yet that the previous download has finished.
         await (group is { } one
             ? SaveAsync(path, stream => source.FetchAsync(one, stream, waits: false, stopping), shows)
             : SaveAllAsync(path, () => source.CountGroupsAsync(stopping), (next, stream) => source.FetchAsync(next, stream, waits: true, stopping), shows));
+        if (allowsStale)
+            await Console.Error.WriteLineAsync("The snapshot contains one server's data, and can lack changes that the cluster has acknowledged.");
     }
 
     /// <summary>Saves one or all of the given states, which are ordered by group number.</summary>

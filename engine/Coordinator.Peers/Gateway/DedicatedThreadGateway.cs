@@ -41,5 +41,7 @@ internal sealed class DedicatedThreadGateway(GroupGateway inner) : GroupGateway(
 
     internal override Task<IReadOnlyList<SiloStatus>?> ListInstancesAsync() => inner.ListInstancesAsync();
 
+    internal override Task<SavedGroup> SaveStaleAsync(int group, CancellationToken abandoned) => inner.SaveStaleAsync(group, abandoned);
+
     internal override void RunInBackground(Task work) => inner.RunInBackground(work);
 }

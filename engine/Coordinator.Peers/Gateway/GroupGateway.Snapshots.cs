@@ -22,7 +22,12 @@ public partial class GroupGateway
     /// sending it.
     /// </summary>
     /// <param name="abandoned">Cancels the caller's wait with an <see cref="OperationCanceledException"/>.</param>
-    public virtual async Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned)
+    public virtual Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned) => TakeSnapshotAsync(group, allowsStale: false, abandoned);
+
+    /// <summary>Takes a snapshot of the most advanced local replica, which needs no quorum.</summary>
+    internal virtual Task<SavedGroup> SaveStaleAsync(int group, CancellationToken abandoned) => TakeSnapshotAsync(group, allowsStale: true, abandoned);
+
+    private async Task<SavedGroup> TakeSnapshotAsync(int group, bool allowsStale, CancellationToken abandoned)
     {
         if (group != _group)
             return Unsaved(ErrorCode.InvalidRequest, $"The request is for group {group}, but this gateway serves group {_group}.");
@@ -35,9 +40,9 @@ public partial class GroupGateway
             RequestOrigin origin = NewOrigin();
             while (true)
             {
-                if (await FindAsync(LocateSnapshotSource, origin, abandoned) is not ServingPeer.Local target)
+                if (await FindAsync(allowsStale ? LocateStaleSnapshotSource : LocateSnapshotSource, origin, abandoned) is not ServingPeer.Local target)
                     return GetNotLocalReason(origin);
-                var future = new AwaitableSnapshotRequest();
+                var future = new AwaitableSnapshotRequest { AllowsStale = allowsStale };
                 if (!target.Peer.TryPost(future))
                     return Unsaved(FullCode, OverloadedText);
                 asked = future;
@@ -63,6 +68,14 @@ public partial class GroupGateway
     /// Returns a local peer that can save its state. Snapshot requests are never forwarded to other silos.
     /// </summary>
     private ServingPeer.Local? LocateSnapshotSource() => LocateReader(isForwarded: true) as ServingPeer.Local;
+
+    private ServingPeer.Local? LocateStaleSnapshotSource()
+    {
+        PeerLoop? latest = _peers
+            .Where(peer => peer.Status.Service is not (ServiceState.Stopped or ServiceState.Quarantined) && IsMember(peer))
+            .MaxBy(peer => peer.Status.AppliedIndex);
+        return latest is null ? null : new ServingPeer.Local(latest);
+    }
 
     private SavedGroup GetNotLocalReason(RequestOrigin origin) =>
         _others is not null && _peers.Count == 0

@@ -8,12 +8,17 @@ namespace Coordinator.Grains;
 public partial class GroupGateway
 {
     private const string NoReplicaText = "No replica on this server could serve the watch in time.";
+    private const string LeaderOverdueText = "No primary instance is reachable from here, so the watch might miss changes. Resume it at its last event.";
 
     /// <summary>How long a report from another silo can still name a leader that has failed.</summary>
     private static readonly TimeSpan StaleReportTime = TimeSpan.FromMilliseconds(500);
 
     private int _watchesBegun;
     private bool _isMovingWatches;
+    private bool _isWaitingForLeader;
+
+    /// <summary>Whether this silo has had no leader for as long as a request waits for one.</summary>
+    private volatile bool _isLeaderOverdue;
 
     /// <summary>
     /// Streams the events of <paramref name="watch"/> in batches, called pages. The pages come from a local replica, or
@@ -22,9 +27,9 @@ public partial class GroupGateway
     /// <remarks>
     /// No events are buffered until the caller requests the next page. When there are no changes, an empty page reports
     /// the current revision. Pages can be shared between watches and must not be modified.
-    /// <para>A running watch survives the loss of its replica and any period without a leader. This works because each
-    /// page request carries the watch position, and the watch has no other state. The watch ends if no local replica
-    /// can recover and the other silos stay unreachable for longer than the leader timeout.</para>
+    /// <para>A running watch survives the loss of its replica and an election. This works because each page request
+    /// carries the watch position, and the watch has no other state. The watch ends if this silo has no leader for
+    /// longer than the leader timeout, because it might then miss changes.</para>
     /// </remarks>
     /// <param name="abandoned">Cancels the watch with an <see cref="OperationCanceledException"/>.</param>
     public virtual async IAsyncEnumerable<WatchPage> WatchAsync(
@@ -74,6 +79,37 @@ public partial class GroupGateway
         Volatile.Write(ref _isMovingWatches, false);
         if (!IsCutFromLeader)
             return;
+        RejectWatchesWithoutLeader();
+    }
+
+    /// <summary>Starts one wait for all watches when the leader is lost.</summary>
+    private void TrackLeaderForWatches()
+    {
+        if (LocateLeader(isForwarded: false) is not null)
+        {
+            _isLeaderOverdue = false;
+            return;
+        }
+
+        if (_isLeaderOverdue || _stopping.IsCancellationRequested)
+            return;
+        if (!Interlocked.Exchange(ref _isWaitingForLeader, true))
+            RunInBackground(EndWatchesWithoutLeaderAsync());
+    }
+
+    private async Task EndWatchesWithoutLeaderAsync()
+    {
+        _isLeaderOverdue = await FindLeaderAsync(NewOrigin(), CancellationToken.None) is null;
+        Volatile.Write(ref _isWaitingForLeader, false);
+
+        // The leader can have changed again since the wait ended.
+        TrackLeaderForWatches();
+        if (_isLeaderOverdue)
+            RejectWatchesWithoutLeader();
+    }
+
+    private void RejectWatchesWithoutLeader()
+    {
         foreach (PeerLoop peer in _peers.Where(peer => peer.Status.Leader.IsNone))
             peer.Post(replica => replica.RejectWaitingWatches());
     }
@@ -156,12 +192,21 @@ public partial class GroupGateway
     {
         IReadOnlyList<PeerLoop> peers = _peers;
         bool isGone = peers.All(peer => peer.Status.Service is ServiceState.Stopped or ServiceState.Quarantined);
-        // This silo has no working replica and may not get one for a long time, but another silo can serve the watch.
-        bool isElsewhere = isGone && _others is not null;
-        bool isOver = _stopping.IsCancellationRequested || (isGone && !isElsewhere && peers.Count > 0);
-        if (!isOver && ((position.HasBegun && !isElsewhere) || _time.GetElapsedTime(unservedSince) < _leaderTimeout))
+        bool isOnlyHost = _others is null && peers.Count > 0;
+        if (_stopping.IsCancellationRequested || (isGone && isOnlyHost))
+            return EndOfWatch(ErrorCode.Stopping, NoReplicaText);
+
+        if (position.HasBegun && _isLeaderOverdue)
+            return EndOfWatch(ErrorCode.NoQuorum, LeaderOverdueText);
+
+        if (_time.GetElapsedTime(unservedSince) < _leaderTimeout)
             return null;
-        ErrorCode code = isOver ? ErrorCode.Stopping : isElsewhere ? ErrorCode.NotLeader : ErrorCode.NoQuorum;
-        return new WatchPage { Position = EmptyPosition(), Error = code, Message = NoReplicaText };
+
+        // This silo has no working replica and may not get one for a long time, but another silo can serve the watch.
+        if (isGone && _others is not null)
+            return EndOfWatch(ErrorCode.NotLeader, NoReplicaText);
+        return position.HasBegun ? null : EndOfWatch(ErrorCode.NoQuorum, NoReplicaText);
     }
+
+    private WatchPage EndOfWatch(ErrorCode code, string message) => new() { Position = EmptyPosition(), Error = code, Message = message };
 }

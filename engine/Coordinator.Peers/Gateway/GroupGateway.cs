@@ -125,12 +125,17 @@ public partial class GroupGateway : IAsyncDisposable
     /// queries, because replicas check only those two. Operators are authorized without a quorum.
     /// </summary>
     /// <returns><see langword="null"/> if the operation is allowed, or the error response otherwise.</returns>
-    public virtual async Task<QueryAnswer?> AuthorizeAsync(Identity who, Permission permission, CancellationToken abandoned)
+    public virtual Task<QueryAnswer?> AuthorizeAsync(Identity who, Permission permission, CancellationToken abandoned) =>
+        CheckAccessAsync(who, permission, isSerializable: false, abandoned);
+
+    /// <inheritdoc cref="AuthorizeAsync"/>
+    /// <param name="isSerializable">Whether a local replica's policy decides, which needs no quorum.</param>
+    internal async Task<QueryAnswer?> CheckAccessAsync(Identity who, Permission permission, bool isSerializable, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(who);
         if (who.Operator)
             return null;
-        var query = new Query { Identity = who, CheckAccess = new CheckAccess { Permission = permission } };
+        var query = new Query { Identity = who, Serializable = isSerializable, CheckAccess = new CheckAccess { Permission = permission } };
         if (QueryRules.Check(query) is { } rejection)
             return new QueryAnswer { Error = rejection.Code, Message = rejection.Message };
         QueryAnswer response = await QueryAsync(query, abandoned);
@@ -154,11 +159,13 @@ public partial class GroupGateway : IAsyncDisposable
     public virtual GroupStatus GetStatus()
     {
         GroupStatusView view = GroupStatusView.Of(_group, _peers, _others);
-        FailureTolerance tolerance = Host.GetTolerance(view);
-        GroupStatus status = GroupStatusBuilder.StatusOf(view, _others, Host.GetSupportedLevels(), Host.DescribeAbsent, Host.GetUncertainty() ?? Notice) with
+        IReadOnlyList<SiloFeatureLevel> levels = Host.GetSupportedLevels();
+        FailureTolerance tolerance = Host.GetTolerance(view).CappedByVersions(levels, view.FeatureLevel);
+        GroupStatus status = GroupStatusBuilder.StatusOf(view, _others, levels, Host.DescribeAbsent, Host.GetUncertainty() ?? Notice) with
         {
             FailuresTolerated = tolerance.Failures,
             LimitedBy = tolerance.LimitedBy,
+            SpareServers = GetSpareServers(view, levels),
             Durability = Host.GetDurability(),
             Database = Host.GetDatabaseHealth(),
         };
@@ -173,6 +180,9 @@ public partial class GroupGateway : IAsyncDisposable
         await SingleThreadTaskCombinators.WhenAll(_background.Keys);
         GC.SuppressFinalize(this);
     }
+
+    /// <summary>Returns how many servers can stop now without an outage. Without a quorum, none can.</summary>
+    internal FailureTolerance GetSpareServers() => GetSpareServers(GroupStatusView.Of(_group, _peers, _others), Host.GetSupportedLevels());
 
     /// <summary>Requests the list of instances, if only the primary instance knows it.</summary>
     /// <returns>Null if <see cref="GetStatus"/> has the list, or if the primary does not respond in time.</returns>
@@ -212,7 +222,11 @@ public partial class GroupGateway : IAsyncDisposable
         _forwarder?.LeadershipChanged();
         if (IsCutFromLeader && !Interlocked.Exchange(ref _isMovingWatches, true))
             RunInBackground(MoveWatchesAsync());
+        TrackLeaderForWatches();
     }
+
+    private FailureTolerance GetSpareServers(GroupStatusView view, IReadOnlyList<SiloFeatureLevel> levels) =>
+        IsReady ? Host.GetSpareServers(view).CappedByVersions(levels, view.FeatureLevel) : default;
 
     /// <summary>Notifies the listener if the session ended before the callback was registered.</summary>
     private async Task EndIfGoneAsync(SessionEndListeners.Listener listener)

@@ -29,6 +29,9 @@ internal interface IGatewayHost
     /// <inheritdoc cref="IPeerHost.GetTolerance"/>
     FailureTolerance GetTolerance(GroupStatusView view) => FailureTolerance.Of(view, _ => [PeerFailureDomain.SharedDatabase]);
 
+    /// <inheritdoc cref="IPeerHost.GetSpareServers"/>
+    FailureTolerance GetSpareServers(GroupStatusView view) => default;
+
     /// <inheritdoc cref="IPeerHost.GetDatabaseHealth"/>
     DatabaseHealth? GetDatabaseHealth() => null;
 

@@ -237,6 +237,8 @@ internal sealed class HostedGroup : IGatewayHost, IAsyncDisposable
 
     FailureTolerance IGatewayHost.GetTolerance(GroupStatusView view) => Host.GetTolerance(view);
 
+    FailureTolerance IGatewayHost.GetSpareServers(GroupStatusView view) => Host.GetSpareServers(view);
+
     DatabaseHealth IGatewayHost.GetDatabaseHealth() => Host.GetDatabaseHealth();
 
     IReadOnlyList<SiloFeatureLevel> IGatewayHost.GetSupportedLevels() => Host.GetSupportedLevels();

@@ -47,6 +47,9 @@ internal interface IPeerHost
     /// <summary>Returns how many failures the group survives, considering all of its dependencies.</summary>
     FailureTolerance GetTolerance(GroupStatusView view);
 
+    /// <summary>Returns how many servers can stop without an outage, while their machines keep running.</summary>
+    FailureTolerance GetSpareServers(GroupStatusView view);
+
     /// <summary>Returns the result of the last database health check.</summary>
     DatabaseHealth GetDatabaseHealth();
 

@@ -154,6 +154,12 @@ public sealed class PeerLoop : IAsyncDisposable
     internal bool RenewsStorage { get; init; }
 
     /// <summary>
+    /// Whether the host moves peers between processes. In other hosts, a takeover shows that two servers were given the
+    /// same database.
+    /// </summary>
+    internal bool IsTakeoverRoutine { get; init; }
+
+    /// <summary>
     /// Whether the peer has stopped and must be activated again, to recover from a database rollback or because its
     /// suspected damage was refuted.
     /// </summary>
@@ -340,6 +346,9 @@ public sealed class PeerLoop : IAsyncDisposable
                 _needsNewVerdict = true;
                 _leadershipChanged();
                 break;
+            case PeerLoopInput.Replaced replaced:
+                _replica.Replaced(replaced.Epoch);
+                break;
             case PeerLoopInput.Halt halt:
                 _replica.Halt(halt.State, halt.Why);
                 break;
@@ -389,6 +398,8 @@ public sealed class PeerLoop : IAsyncDisposable
         // A host that observes only the published status learns from this change that it must activate the peer again.
         if (_isDamageRefuted)
             _status = status with { Detail = "The stored data is readable again, and the store is reopening." };
+        if (status.IsReplaced && !IsTakeoverRoutine)
+            _status = status with { Detail = $"{status.Detail} Another server uses the same database. Stop one of the two servers." };
         foreach ((CommandTicket ticket, long waitIndex) in effects.Queued)
             (ticket as AwaitableCommand)?.SetQueued(waitIndex);
         foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
@@ -414,7 +425,7 @@ public sealed class PeerLoop : IAsyncDisposable
             PeerHostLogMessages.StorageWentBack(_log, Key, why);
         if (effects.LeadershipChanged)
         {
-            PeerHostLogMessages.PeerChanged(_log, before, _status);
+            PeerHostLogMessages.PeerChanged(_log, before, _status, IsTakeoverRoutine);
             _leadershipChanged();
         }
         if (_status.StateDisputed && !before.StateDisputed)

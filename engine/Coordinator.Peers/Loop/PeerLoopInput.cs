@@ -64,5 +64,8 @@ internal abstract record PeerLoopInput
     /// <summary>The rows of a peer that was quarantined without proof of damage are intact.</summary>
     internal sealed record DamageRefuted : PeerLoopInput;
 
+    /// <summary>The activation with this epoch has taken over the peer.</summary>
+    internal sealed record Replaced(long Epoch) : PeerLoopInput;
+
     internal sealed record Halt(ServiceState State, string Why) : PeerLoopInput;
 }

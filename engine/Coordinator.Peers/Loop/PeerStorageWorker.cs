@@ -260,7 +260,7 @@ internal sealed class PeerStorageWorker(
         return reading.EpochOf(key) switch
         {
             null => Missing(),
-            { } stored when stored > own.Epoch && stored >= held.Epoch => TakenOver(stored),
+            { } stored when stored > own.Epoch && stored >= held.Epoch => new PeerLoopInput.Replaced(stored),
             { } stored => new PeerLoopInput.RolledBack(StorageWitness.Against(own with { Epoch = stored }, held)),
         };
     }
@@ -355,7 +355,7 @@ internal sealed class PeerStorageWorker(
                 PeerHostLogMessages.Reactivated(log, key.ToString(), activated.Peer.Epoch);
                 return new PeerLoopInput.Reactivated(activated.Peer);
             case ActivationResult.Superseded superseded:
-                return TakenOver(superseded.Epoch);
+                return new PeerLoopInput.Replaced(superseded.Epoch);
             case ActivationResult.Missing:
                 return Missing();
             case ActivationResult.WentBack wentBack:
@@ -366,10 +366,6 @@ internal sealed class PeerStorageWorker(
                 throw new InvalidOperationException($"Unknown activation result {result}.");
         }
     }
-
-    private static PeerLoopInput.Halt TakenOver(long epoch) => new(
-        ServiceState.Stopped,
-        $"Activation {epoch} has taken over this store, which means that another server uses the same database. Stop one of the two servers.");
 
     private static PeerLoopInput.Halt Missing() => new(
         ServiceState.Quarantined, "The store is missing from the database. It must be replaced by one with a new ID.");

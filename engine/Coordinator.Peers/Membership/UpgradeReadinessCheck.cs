@@ -26,6 +26,10 @@ internal static class UpgradeReadinessCheck
     /// <param name="reported">The level that the silo reported, as in <see cref="SiloFeatureLevel.Level"/>.</param>
     public static bool Applies(int reported, int level) => level <= (reported == 0 ? UnreportedLevel : reported);
 
+    /// <summary>Returns the sorted names of the silos that cannot run a group at the given level.</summary>
+    public static IReadOnlyList<string> FindOutdated(IEnumerable<SiloFeatureLevel> silos, int level) =>
+        [.. silos.Where(silo => !Applies(silo.Level, level)).Select(silo => silo.Silo).Order(StringComparer.Ordinal)];
+
     /// <summary>Returns the reason why the cluster cannot be upgraded to the feature level.</summary>
     /// <param name="silos">The other reachable silos.</param>
     /// <param name="groups">All groups except the one being upgraded, which its own leader checks.</param>

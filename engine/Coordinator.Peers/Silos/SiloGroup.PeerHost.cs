@@ -53,6 +53,9 @@ public sealed partial class SiloGroup
         : member.Silo == Options.SiloId ? [PeerFailureDomain.PostgreSql(OwnServer()), PeerFailureDomain.Machine(ProcessIdentity.MachineId)]
         : [PeerFailureDomain.PostgreSql(others.ServerOf(new PeerId(member.PeerId))), PeerFailureDomain.Machine(others.MachineOf(member.Silo))]);
 
+    FailureTolerance IPeerHost.GetSpareServers(GroupStatusView view) =>
+        FailureTolerance.Of(view, member => [PeerFailureDomain.Server(Others is null ? Options.SiloId : member.Silo)]);
+
     DatabaseHealth IPeerHost.GetDatabaseHealth() => Storage.Health;
 
     IReadOnlyList<SiloFeatureLevel> IPeerHost.GetSupportedLevels() => Others?.SupportedLevels() ?? Options.OtherLevels();

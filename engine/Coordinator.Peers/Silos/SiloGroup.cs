@@ -110,6 +110,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
             Addition = addition?.StorageId == activated.Loaded.StorageId ? addition : null,
             TurnEnded = Hosted.PeerStatusChanged,
             RenewsStorage = Options.Witness.Renews,
+            IsTakeoverRoutine = Options.IsTakeoverRoutine,
         });
         _peers.TryAdd(key.Peer, peer);
         AttachPeers();

@@ -61,6 +61,9 @@ public sealed record SiloGroupOptions
     /// <summary>How long a request waits for a leader before it is rejected.</summary>
     public TimeSpan LeaderTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>Whether another process can take over the peers in normal operation.</summary>
+    internal bool IsTakeoverRoutine { get; init; }
+
     /// <summary>How long startup waits for a peer's database to become available.</summary>
     public TimeSpan ActivationTimeout { get; init; } = TimeSpan.FromSeconds(30);
 

@@ -31,6 +31,16 @@ internal readonly record struct FailureTolerance(int Failures, string? LimitedBy
             .Select(next => 1 + FewestFatal([.. stopped.Union(shared[next])], next + 1)).Append(spare + 1 - stopped.Length).Min();
     }
 
+    /// <summary>Considers that a server of an earlier version cannot run a group whose upgrade is confirmed.</summary>
+    /// <param name="others">The other reachable servers.</param>
+    public FailureTolerance CappedByVersions(IReadOnlyList<SiloFeatureLevel> others, int level)
+    {
+        IReadOnlyList<string> outdated = UpgradeReadinessCheck.FindOutdated(others, level);
+        return outdated.Count == 0
+            ? this
+            : CappedBy((others.Count - outdated.Count, $"The version of {string.Join(", ", outdated)} is too old to run the cluster."));
+    }
+
     /// <summary>Applies the tolerance of another component that the service needs.</summary>
     public FailureTolerance CappedBy((int FailuresTolerated, string? Problem) other) =>
         new(Math.Min(Failures, other.FailuresTolerated), other.Problem is null ? LimitedBy : $"{LimitedBy} {other.Problem}".TrimStart());

@@ -16,6 +16,9 @@ public sealed record GroupStatus(
     /// <summary>The shared dependency or the problem that lowers <see cref="FailuresTolerated"/>, if any.</summary>
     internal string? LimitedBy { get; init; }
 
+    /// <inheritdoc cref="GroupGateway.GetSpareServers()"/>
+    internal FailureTolerance SpareServers { get; init; }
+
     /// <summary>
     /// The number of voters. During a membership change, it counts either the old or the new voters, whichever set
     /// tolerates fewer failures.

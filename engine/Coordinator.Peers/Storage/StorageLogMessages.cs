@@ -24,15 +24,15 @@ internal static partial class StorageLogMessages
 
     // Log this as a warning and let the caller decide whether it is an error. For example, a missing row is normal for
     // a peer that has just left its group.
-    [LoggerMessage(2004, LogLevel.Warning, "Store {Key} was not opened: {Result}")]
-    public static partial void NotActivated(ILogger log, PeerKey key, ActivationResult result);
+    [LoggerMessage(EventId = 2004, Message = "Store {Key} was not opened: {Result}")]
+    public static partial void NotActivated(ILogger log, LogLevel level, PeerKey key, ActivationResult result);
 
     [LoggerMessage(2005, LogLevel.Warning, "Store {Key} cannot be opened because its database is unavailable: {Reason}")]
     public static partial void ActivationUnavailable(ILogger log, PeerKey key, string reason);
 
-    [LoggerMessage(2006, LogLevel.Warning, "Write {WriteSeq} to store {Key} in epoch {Epoch} was not stored: {Outcome}")]
+    [LoggerMessage(EventId = 2006, Message = "Write {WriteSeq} to store {Key} in epoch {Epoch} was not stored: {Outcome}")]
     public static partial void WriteDidNotMatch(
-        ILogger log, PeerKey key, long epoch, long writeSeq, WriteOutcome outcome);
+        ILogger log, LogLevel level, PeerKey key, long epoch, long writeSeq, WriteOutcome outcome);
 
     [LoggerMessage(2007, LogLevel.Warning, "Failed to send {Writes} writes to the database")]
     public static partial void WritesNotSent(ILogger log, int writes, Exception reason);

@@ -58,6 +58,8 @@ internal sealed class GroupGauges : IDisposable
 
         OfDatabase("coordinator.database.usable", "{database}", "1 if this server's databases passed their last health check, otherwise 0.",
             health => health is { Available: true, Refusals.Count: 0 } ? 1 : 0);
+        _meter.CreateObservableGauge("coordinator.database.available", MeasurePeerDatabases, "{database}",
+            "1 if this server reaches the named database, otherwise 0. Only the Orleans host with a database per peer reports it.");
         OfDatabase("coordinator.database.snapshot.age",
             "s", "The age of the oldest open MVCC snapshot in this server's databases. An old snapshot prevents vacuuming.",
             health => (health.OldestSnapshotAge ?? TimeSpan.Zero).TotalSeconds);
@@ -66,6 +68,11 @@ internal sealed class GroupGauges : IDisposable
     }
 
     public void Dispose() => _meter.Dispose();
+
+    private IEnumerable<Measurement<int>> MeasurePeerDatabases() =>
+        from host in _groups.Take(1).Select(first => first.Host)
+        from database in host.GetDatabaseHealth().PeerDatabases
+        select new Measurement<int>(database.IsAvailable ? 1 : 0, new KeyValuePair<string, object?>("coordinator.database", database.Name));
 
     private void OfPeers(string name, string unit, string description, Func<ReplicaStatus, long> read) => _meter.CreateObservableGauge(
         name,

@@ -38,7 +38,11 @@ internal sealed class ReadResponder(
 
     public void Submit(SaveTicket ticket)
     {
-        if (Accepts(ticket))
+        if (!Accepts(ticket))
+            return;
+        if (ticket.AllowsStale)
+            Save(ticket);
+        else
             Gather(ticket);
     }
 
@@ -84,7 +88,7 @@ internal sealed class ReadResponder(
             else if (ticket is WatchTicket watch)
                 watches.ServeAfterRound(watch);
             else if (ticket is SaveTicket save)
-                replica.Effects.Saved.Add((save, new SaveOutcome(ErrorCode.Ok, "", snapshots.Save())));
+                Save(save);
             else
                 Respond((QueryTicket)ticket);
         }
@@ -194,6 +198,8 @@ internal sealed class ReadResponder(
         replica.Effects.WitnessedIndex = Math.Max(replica.Effects.WitnessedIndex, SeenIndexOf(ticket));
         Reject(ticket, ErrorCode.RolledBack);
     }
+
+    private void Save(SaveTicket ticket) => replica.Effects.Saved.Add((ticket, new SaveOutcome(ErrorCode.Ok, "", snapshots.Save())));
 
     private void Respond(QueryTicket ticket)
     {

@@ -10,7 +10,11 @@ namespace Coordinator.Replica;
 /// <see cref="ReplicaEffects.Saved"/>.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public class SaveTicket : ReadTicket;
+public class SaveTicket : ReadTicket
+{
+    /// <summary>Whether the replica saves its applied state without confirming that it is current.</summary>
+    internal bool AllowsStale { get; init; }
+}
 
 /// <summary>The result of a <see cref="SaveTicket"/>.</summary>
 /// <param name="State">The saved state, or <see langword="null"/> if the request was rejected.</param>

@@ -15,6 +15,9 @@ internal sealed class ReplicaAvailabilityController(
     /// <summary>The reason why the replica is not running.</summary>
     public string? Detail { get; set; }
 
+    /// <inheritdoc cref="ReplicaStatus.IsReplaced"/>
+    public bool IsReplaced { get; private set; }
+
     public void Run()
     {
         replica.Service = ServiceState.Running;
@@ -38,6 +41,14 @@ internal sealed class ReplicaAvailabilityController(
             return;
         history.OnRolledBack(why);
         Halt(ServiceState.Quarantined, why);
+    }
+
+    public void OnReplaced(long epoch)
+    {
+        if (HasEnded)
+            return;
+        IsReplaced = true;
+        Halt(ServiceState.Stopped, $"Activation {epoch} has taken over this store.");
     }
 
     public void Halt(ServiceState state, string why)

@@ -19,13 +19,18 @@ internal static class ClusterCommands
 
     public static Command Status()
     {
+        Option<TimeSpan?> wait = CommandLineDurationFormat.Option(
+            "--wait", "Waits until any one dedicated server can stop without an outage. Exits with code 1 if that takes longer.", "2m or 90s");
         Command status =
             new("status",
                 "Shows whether the cluster is available, and each instance's role, version and warnings. "
-                + "Exits with code 1 if the cluster is unavailable, or if dedicated servers cannot tolerate another failure.");
+                + "Exits with code 1 if the cluster is unavailable, or if dedicated servers cannot tolerate another failure.") { wait };
         status.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            if (parsed.GetValue(wait) is { } limit)
+                return await SpareServerWaiter.WaitAsync(parsed, client, limit, cancelled);
+
             JsonObject reported = await ReadStatusAsync(parsed, client, cancelled);
             if (!CommandOutputWriter.IsJson(parsed) && (bool?)reported["inApplication"] == true)
                 return await ApplicationStatusPrinter.WriteAsync(client, reported, cancelled) ? ExitCode.Done : ExitCode.No;
@@ -213,6 +218,8 @@ internal static class ClusterCommands
         }
         if (status["groups"]!.AsArray().Where(one => one!["limitedBy"] is not null).MinBy(one => one!["failuresTolerated"]!.GetValue<int>()) is { } weakest)
             Console.WriteLine(CommandOutputWriter.Printable($"Failures that the service tolerates: {weakest["failuresTolerated"]}. {weakest["limitedBy"]}"));
+        if (status["silos"] is JsonArray { Count: > 1 })
+            Console.WriteLine(CommandOutputWriter.Printable(SpareServers.Of(status).ToString()));
         WritePeers(groups, status);
         ServerTablePrinter.Write(status);
     }

@@ -96,8 +96,9 @@ internal static class OperatorCommands
     {
         Argument<string> path = new("file") { Description = "The file to create. With --all, the folder to create." };
         Option<bool> all = new("--all") { Description = "Saves all groups, one file per group." };
+        Option<bool> stale = new("--allow-stale") { Description = "Saves the server's own data, which needs no quorum but can lack recent changes." };
         Command save = new("save",
-            "Saves a group's complete state, and verifies the file.") { path, ClusterCommands.Group, all };
+            "Saves a group's complete state, and verifies the file.") { path, ClusterCommands.Group, all, stale };
         save.SetAction(async (parsed, cancelled) =>
         {
             int? group = parsed.GetValue(ClusterCommands.Group);
@@ -112,9 +113,8 @@ internal static class OperatorCommands
                 try
                 {
                     await SnapshotSaveCommand.SaveAsync(
-                        parsed.GetRequiredValue(path), parsed.GetValue(all)
-                            ? null
-                            : group ?? 0, options.Endpoints[i], options, cancelled, shows: !CommandOutputWriter.IsJson(parsed));
+                        parsed.GetRequiredValue(path), parsed.GetValue(all) ? null : group ?? 0, options.Endpoints[i], options, cancelled,
+                        shows: !CommandOutputWriter.IsJson(parsed), allowsStale: parsed.GetValue(stale));
                     if (CommandOutputWriter.IsJson(parsed))
                         SnapshotOutput.Write(parsed.GetRequiredValue(path));
                     return ExitCode.Done;

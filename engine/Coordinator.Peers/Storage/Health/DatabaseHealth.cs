@@ -42,6 +42,9 @@ public sealed record DatabaseHealth(
     /// <summary>The unavailable databases with their causes, or <see langword="null"/> if none is known.</summary>
     internal string? Outage { get; init; }
 
+    /// <summary>The named databases of a cluster in which every server uses every peer's database.</summary>
+    internal IReadOnlyList<(string Name, bool IsAvailable)> PeerDatabases { get; init; } = [];
+
     /// <summary>Describes how a pending migration would stop a subscriber, or is <see langword="null"/>.</summary>
     internal string? UpgradeWarning { get; init; }
 

@@ -32,7 +32,7 @@ internal sealed class UnprovenDamageMonitor(PeerKey key, PeerDatabase database, 
                         StorageLogMessages.DamageRefuted(log, key);
                         return true;
                     case var proof and (ActivationResult.Corrupt or ActivationResult.Missing):
-                        StorageLogMessages.NotActivated(log, key, proof);
+                        StorageLogMessages.NotActivated(log, LogLevel.Warning, key, proof);
                         return false;
                 }
             }

@@ -168,7 +168,9 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
     {
         if (outcome is WriteOutcome.Fenced or WriteOutcome.Busy or WriteOutcome.Missing)
         {
-            StorageLogMessages.WriteDidNotMatch(_log, pending.Write.Key, pending.Write.Epoch, pending.Write.WriteSeq, outcome);
+            // The peer reports a takeover itself, at the level that its host requires.
+            LogLevel level = outcome == WriteOutcome.Fenced ? LogLevel.Information : LogLevel.Warning;
+            StorageLogMessages.WriteDidNotMatch(_log, level, pending.Write.Key, pending.Write.Epoch, pending.Write.WriteSeq, outcome);
         }
 
         // Allow the peer's next write before reporting the outcome of this one.

@@ -92,7 +92,7 @@ internal sealed class RunningPeerVerifier(
             return null;
         // A recovery raises the epoch. The peer's own reactivation does too, and then records the identity itself.
         if (stored.Epoch > own.Epoch)
-            return stored.StorageId == own.StorageId ? null : new PeerLoopInput.Halt(ServiceState.Stopped, "Another instance has replaced the stored data.");
+            return stored.StorageId == own.StorageId ? null : new PeerLoopInput.Replaced(stored.Epoch);
         if (stored.StorageId != own.StorageId || !stored.Covers(own))
             return new PeerLoopInput.RolledBack(StorageWitness.Against(stored, own));
         if (!await IsCheckedByOtherHostsAsync(found.Moment, cancellationToken))

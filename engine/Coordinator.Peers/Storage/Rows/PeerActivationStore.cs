@@ -67,7 +67,9 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
             }
             else
             {
-                StorageLogMessages.NotActivated(log, key, result);
+                // The peer reports a takeover itself, at the level that its host requires.
+                LogLevel level = result is ActivationResult.Superseded ? LogLevel.Information : LogLevel.Warning;
+                StorageLogMessages.NotActivated(log, level, key, result);
             }
 
             return result;

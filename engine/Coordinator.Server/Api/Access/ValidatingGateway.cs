@@ -365,11 +365,18 @@ internal sealed class ValidatingGateway(
             abandoned);
     }
 
-    public Task<SavedGroup> SaveAsync(int group, Caller caller, CancellationToken abandoned) => RequestAsync(
+    public Task<SavedGroup> SaveAsync(int group, Caller caller, bool allowsStale, CancellationToken abandoned) => RequestAsync(
         new GroupRoute(group, caller.WriteRejection ?? GroupRules.Check(group, Groups)),
-        async gateway => await gateway.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
-            ? new SavedGroup(RecordRejection(caller, "Snapshot", rejection.Error), MessageOf(caller, rejection), null)
-            : await gateway.SaveAsync(group, abandoned),
+        async gateway =>
+        {
+            QueryAnswer? rejection = await (allowsStale
+                ? gateway.CheckAccessAsync(caller.Identity, Permission.Administer, isSerializable: true, abandoned)
+                : gateway.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned));
+            if (rejection is not null)
+                return new SavedGroup(RecordRejection(caller, "Snapshot", rejection.Error), MessageOf(caller, rejection), null);
+
+            return await (allowsStale ? gateway.SaveStaleAsync(group, abandoned) : gateway.SaveAsync(group, abandoned));
+        },
         (code, message) => new SavedGroup(code, message, null),
         e =>
         {

@@ -60,9 +60,17 @@ internal abstract class SiloHost : IAsyncDisposable
     public int? FeatureLevel => Groups.Min(group => group.KnownFeatureLevel);
 
     /// <summary>Returns the names of the other members that do not support the cluster's feature level.</summary>
-    public virtual IReadOnlyList<string> FindOutdatedInstances() => Groups[0].Host.GetSupportedLevels() is [_, ..] others && FeatureLevel is { } level
-        ? [.. others.Where(other => !UpgradeReadinessCheck.Applies(other.Level, level)).Select(other => other.Silo)]
-        : [];
+    public virtual IReadOnlyList<string> FindOutdatedInstances()
+    {
+        IReadOnlyList<SiloFeatureLevel> others = Groups.Count == 0 ? [] : Groups[0].Host.GetSupportedLevels();
+        // Reading the level visits every group, and only an earlier version can be outdated.
+        if (others.All(other => other.Level >= FeatureLevels.Known))
+            return [];
+        return FeatureLevel is { } level ? UpgradeReadinessCheck.FindOutdated(others, level) : [];
+    }
+
+    /// <summary>Returns how many servers can stop now without an outage of any group.</summary>
+    public int CountSpareServers() => Groups.Select(group => group.GetSpareServers().Failures).DefaultIfEmpty().Min();
 
     /// <summary>
     /// Returns the id of a silo that encrypts secret values with a key that is not in <paramref name="known"/>, or null

@@ -1,6 +1,4 @@
 using System.Collections.Frozen;
-using Coordinator.Grains.Storage;
-using Coordinator.Replica.Storage;
 
 namespace Coordinator.Server.Instances;
 
@@ -20,10 +18,8 @@ namespace Coordinator.Server.Instances;
 /// </param>
 internal sealed class QuietLoggerFactory(ILoggerFactory application, bool isResettable) : ILoggerFactory
 {
-    /// <summary>The event ids with which a peer reports missing rows or a takeover, among other failures.</summary>
+    /// <summary>The event ids with which a peer reports missing rows, among other failures.</summary>
     private static readonly FrozenSet<int> PeerFailureEventIds = FrozenSet.Create(2004, 2006, 3001, 3104);
-
-    private static readonly string[] TakeoverTexts = ["has taken over", nameof(ActivationResult.Superseded), nameof(WriteOutcome.Fenced)];
 
     /// <summary>
     /// The event ids of log messages that are repeated on every retry during a database outage. They are lowered to
@@ -51,15 +47,12 @@ internal sealed class QuietLoggerFactory(ILoggerFactory application, bool isRese
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
-            bool isExpected = PeerFailureEventIds.Contains(eventId.Id) && IsExpected(formatter(state, exception));
+            bool isExpected = isResettable && PeerFailureEventIds.Contains(eventId.Id)
+                && formatter(state, exception).Contains("missing", StringComparison.OrdinalIgnoreCase);
             LogLevel level = isExpected || OutageEventIds.Contains(eventId.Id) ? LogLevel.Debug : LevelOf(logLevel);
             if (IsEnabled(logLevel))
                 log.Log(level, eventId, state, exception, formatter);
         }
-
-        // Instances share their database, so the advice to stop the other server does not apply after a takeover.
-        private bool IsExpected(string peerFailure) => Array.Exists(TakeoverTexts, text => peerFailure.Contains(text, StringComparison.Ordinal))
-            || (isResettable && peerFailure.Contains("missing", StringComparison.OrdinalIgnoreCase));
 
         private LogLevel LevelOf(LogLevel logLevel) => isOfOrleans ? LogLevel.Debug : logLevel;
     }

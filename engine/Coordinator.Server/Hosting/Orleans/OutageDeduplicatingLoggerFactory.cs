@@ -7,7 +7,8 @@ namespace Coordinator.Server.Orleans;
 
 /// <summary>
 /// Logs each database outage of a dedicated Orleans host once, however many components detect it, and omits the routing
-/// errors of a silo that is stopping. An application's own silo does not use this factory.
+/// errors of a silo that is stopping. Each warning of Orleans is logged at most once a minute, because a partition
+/// repeats it for every message. An application's own silo does not use this factory.
 /// </summary>
 /// <remarks>
 /// Invariant: no message is dropped. A repeated or expected message is logged at debug level instead.
@@ -25,6 +26,9 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
     /// <summary>The events that an outage repeats: unresponsive followers and failed table updates.</summary>
     private static readonly FrozenSet<int> Consequences = FrozenSet.Create(3010, 3112, 3113);
 
+    private static readonly TimeSpan RepeatInterval = TimeSpan.FromMinutes(1);
+
+    private readonly Dictionary<(string Category, int EventId), long> _loggedAt = [];
     private readonly ILoggerFactory _inner;
     private readonly ILogger _log;
     private readonly Lazy<DatabaseOutageTracker> _outage;
@@ -44,6 +48,8 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
     /// of Orleans does not identify the database.
     /// </summary>
     public Func<bool> HasSeveralDatabases { get; init; } = () => false;
+
+    public TimeProvider Time { get; init; } = TimeProvider.System;
 
     private bool IsAnyUnavailable
     {
@@ -110,6 +116,18 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
             && formatter(state, exception).Contains("Npgsql.", StringComparison.Ordinal);
     }
 
+    /// <summary>Returns whether Orleans has logged the event recently, and otherwise records the time.</summary>
+    private bool WasLoggedRecently(string category, int eventId)
+    {
+        lock (_loggedAt)
+        {
+            if (_loggedAt.TryGetValue((category, eventId), out long last) && Time.GetElapsedTime(last) < RepeatInterval)
+                return true;
+            _loggedAt[(category, eventId)] = Time.GetTimestamp();
+            return false;
+        }
+    }
+
     /// <summary>Returns whether the event repeats the start or end of an outage, or only follows from one.</summary>
     private bool IsRepeated<TState>(int eventId, TState state)
     {
@@ -134,12 +152,18 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
-            bool isLowered = _isOfOrleans
-                ? logLevel is LogLevel.Warning or LogLevel.Error && owner.IsExpected(category, eventId.Id, state, exception, formatter)
-                : owner.IsRepeated(eventId.Id, state);
-            LogLevel level = isLowered ? LogLevel.Debug : logLevel;
+            LogLevel level = IsLowered(logLevel, eventId.Id, state, exception, formatter) ? LogLevel.Debug : logLevel;
             if (log.IsEnabled(level))
                 log.Log(level, eventId, state, exception, formatter);
+        }
+
+        private bool IsLowered<TState>(LogLevel level, int eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            if (!_isOfOrleans)
+                return owner.IsRepeated(eventId, state);
+            if (level is not (LogLevel.Warning or LogLevel.Error))
+                return false;
+            return owner.IsExpected(category, eventId, state, exception, formatter) || owner.WasLoggedRecently(category, eventId);
         }
     }
 }

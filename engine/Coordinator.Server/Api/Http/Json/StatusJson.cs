@@ -10,7 +10,7 @@ namespace Coordinator.Server.Http;
 internal sealed record StatusJson(
     bool Ready, IEnumerable<GroupStatusJson> Groups, DurabilityJson? Durability, DatabaseHealthJson? Database, UpgradeJson? Upgrade,
     IEnumerable<SiloJson>? Silos,
-    string Program, IEnumerable<WarningJson>? Warnings, bool? InApplication)
+    string Program, IEnumerable<WarningJson>? Warnings, bool? InApplication, SpareServersJson? SpareServers)
 {
     /// <summary>Creates the response of /v1/status from the status of all Raft groups.</summary>
     /// <param name="warnings">This silo's warnings.</param>
@@ -25,7 +25,7 @@ internal sealed record StatusJson(
                     database.Outage)
                 : null,
             UpgradeOf(groups), groups[0].Silos.Count > 0 ? SilosOf(groups, warnings) : null, BuildVersion.Number, ToJson(warnings),
-            groups[0].IsInApplication ? true : null);
+            groups[0].IsInApplication ? true : null, SpareServersOf(groups));
     }
 
     /// <summary>
@@ -34,6 +34,14 @@ internal sealed record StatusJson(
     /// </summary>
     public static GroupStatus WeakestOf(GroupStatus[] groups) =>
         groups.MinBy(group => group.Durability?.FaultsTolerated ?? int.MinValue)!;
+
+    private static SpareServersJson? SpareServersOf(GroupStatus[] groups)
+    {
+        if (groups[0].IsInApplication)
+            return null;
+        FailureTolerance weakest = groups.Select(group => group.SpareServers).MinBy(spare => spare.Failures);
+        return new(weakest.Failures, weakest.LimitedBy);
+    }
 
     /// <summary>
     /// Returns the cluster's upgrade status, based on the lowest feature level among the groups. The groups can have
@@ -86,6 +94,8 @@ internal sealed record GroupStatusJson(
 internal sealed record PeerStatusJson(
     long Peer, string State, string? Silo, string? Database, long? Epoch, long? Term, long? LastIndex, long? CommitIndex, long AppliedIndex,
     long? SnapshotIndex, string? Detail);
+
+internal sealed record SpareServersJson(int Count, string? LimitedBy);
 
 internal sealed record DurabilityJson(int FaultsTolerated, string Because);
 

@@ -14,7 +14,9 @@ internal sealed class SnapshotEndpoints(ValidatingGateway gateway, SnapshotRespo
 
     private async Task SaveAsync(HttpContext context, RequestTarget target, string[] parameters)
     {
-        if (QueryStringParser.Read(target.Query).Validate() is { } surplus)
+        RequestFields fields = QueryStringParser.Read(target.Query);
+        bool allowsStale = fields.Choice("consistency", "linearizable", "serializable") == "serializable";
+        if (fields.Validate() is { } surplus)
         {
             await ProblemDetailsWriter.WriteAsync(context, surplus);
             return;
@@ -24,7 +26,7 @@ internal sealed class SnapshotEndpoints(ValidatingGateway gateway, SnapshotRespo
             await ProblemDetailsWriter.WriteAsync(context, ErrorCode.InvalidRequest, "The group must be a non-negative integer.");
             return;
         }
-        using SavedGroup saved = await gateway.SaveAsync(group, ClientApiServiceResolver.CallerOf(context), context.RequestAborted);
+        using SavedGroup saved = await gateway.SaveAsync(group, ClientApiServiceResolver.CallerOf(context), allowsStale, context.RequestAborted);
         if (saved.State is not { } state)
         {
             if (group < gateway.Groups)

@@ -40,6 +40,9 @@ internal sealed class DatabaseTransportGateway(int group, TimeSpan leaderTimeout
     public override Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned) =>
         Local?.SaveAsync(group, abandoned) ?? base.SaveAsync(group, abandoned);
 
+    internal override Task<SavedGroup> SaveStaleAsync(int group, CancellationToken abandoned) =>
+        Local?.SaveStaleAsync(group, abandoned) ?? base.SaveStaleAsync(group, abandoned);
+
     internal override async Task<IReadOnlyList<SiloStatus>?> ListInstancesAsync()
     {
         using CancellationTokenSource timeout = new(ListTimeout);

@@ -55,6 +55,7 @@ internal sealed class PrimaryInstancePeers : IAsyncDisposable
         // Let a peer recover automatically if its database has lost data, as it does when instances connect directly.
         SiloGroupOptions renewing = options with
         {
+            IsTakeoverRoutine = true,
             Database = options.Database with { Connections = durabilityMarkers.Connections },
             Witness = options.Witness with
             {

@@ -49,5 +49,6 @@ internal static class ClusterOpenApiOperations
         [Number("level", "The new feature level.", max: int.MaxValue).Required()]);
 
     public static readonly OpenApiRouteDescription Snapshot = new(
-        "getSnapshot", "Downloads a group's state.", new("application/octet-stream"), [], SnapshotInProgress);
+        "getSnapshot", "Downloads a group's state.", new("application/octet-stream"),
+        [Choice("consistency", "A serializable snapshot needs no quorum, and can lack recent changes.", "linearizable", "serializable")], SnapshotInProgress);
 }
