@@ -61,7 +61,7 @@ static int Usage()
         Coordinator.Benchmarks: side-by-side measurements in one run.
 
           compare [OPTION VALUE]...                compare three silos of each host with etcd, ZooKeeper and plain
-                                                   PostgreSQL; see docs/reference/performance.md
+                                                   PostgreSQL; see tools/Coordinator.Benchmarks/README.md
           delayed compare|locks [OPTION VALUE]...  the same benchmark with 1 ms added to every TCP round trip; requires root
           smoke [--seconds N] [--listen ADDRESS]   rate, p50 and p99 of acquire+release and put with 1 and 100 workers, through
                                                    the client, against a new silo (or the one at ADDRESS)

@@ -113,7 +113,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         await _process.WaitForExitAsync();
         throw new ChannelClosedException(
             $"The application '{_name}' exited with code {_process.ExitCode} without responding. "
-            + "If it is an older baseline, it might lack this benchmark. See docs/reference/performance.md.");
+            + "If it is an older baseline, it might lack this benchmark. See tools/Coordinator.Benchmarks/README.md.");
     }
 
     private void Observe(string? line)
