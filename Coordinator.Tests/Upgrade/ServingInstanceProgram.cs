@@ -17,7 +17,8 @@ internal static class ServingInstanceProgram
     /// <param name="register">Adds Coordinator, given the first three arguments.</param>
     public static async Task RunAsync(string[] args, Action<IHostApplicationBuilder, string, string, string> register)
     {
-        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
+        // The tests' own folder contains the server's appsettings.json, whose options an instance does not know.
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions { ContentRootPath = args[1] });
         builder.Logging.AddFilter("Microsoft", LogLevel.Warning).AddFilter("Orleans", LogLevel.Warning);
         builder.Services.AddAuthorization();
         register(builder, args[0], args[1], args[2]);

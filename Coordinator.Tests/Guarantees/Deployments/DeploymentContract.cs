@@ -59,8 +59,8 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
         await FailedHolderScenario.RunAsync(await deployment.ConnectAsync(), deployment.HolderArguments, KindOf(GetType()) == DeploymentKind.OwnSilos));
 
     [Fact]
-    public Task A_lease_expires() => RunAsync(
-        async deployment => await ExpiryScenario.ExpireLeaseAsync(await deployment.ConnectAsync(), await deployment.ConnectAsync()), EventKind.Planned);
+    public Task A_lease_expires() =>
+        RunAsync(async deployment => await ExpiryScenario.ExpireLeaseAsync(await deployment.ConnectAsync(), await deployment.ConnectAsync()));
 
     [Fact]
     public Task A_watch_falls_behind_the_buffer() =>
