@@ -17,6 +17,9 @@ namespace Coordinator.Silo.Links;
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
 {
+    /// <summary>How long another server can take to start or restart before its absence is worth a warning.</summary>
+    private static readonly TimeSpan MaxOrdinaryAbsence = TimeSpan.FromSeconds(30);
+
     private readonly SemaphoreSlim _admission = new(1, 1);
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
@@ -26,6 +29,8 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
     private volatile LinkConnection? _current;
     private SiloFacts? _facts;
     private long _reportedAt;
+    private long _downSince = context.Time.GetTimestamp();
+    private volatile bool _hasLoggedAbsence;
 
     public LinkStatus Status => _counters.Read(_current is not null);
 
@@ -160,11 +165,13 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
             // end and would not report it.
             context.Log.LinkFailed(e, peer.SiloId);
         }
+        Interlocked.Exchange(ref _downSince, context.Time.GetTimestamp());
+        _hasLoggedAbsence = false;
         _current = null;
         context.Handlers.LinkLost(peer.SiloId);
         if (context.Time.GetElapsedTime(since) >= context.Options.DeadAfter)
             _backoff.Reset();
-        context.Log.LinkIsLost(peer.SiloId, reason);
+        context.Log.LinkIsLost(LinkConnection.IsOrderlyClose(reason) ? LogLevel.Information : LogLevel.Warning, peer.SiloId, reason);
         await connection.FinishAsync();
     }
 
@@ -181,11 +188,20 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
                 if (proved)
                     context.Handlers.Refused(peer.SiloId, rejection, message);
                 break;
-            case ConnectOutcome.NotReached(string reason):
-                if (!stopping.IsCancellationRequested && context.LogLimiter.Allows(peer.SiloId, LinkProblemKind.NotReached))
-                    context.Log.NotReached(peer.SiloId, peer.Address, reason);
+            case ConnectOutcome.NotReached(string reason) when !stopping.IsCancellationRequested:
+                LogAbsence(reason);
                 break;
         }
+    }
+
+    private void LogAbsence(string reason)
+    {
+        bool isOverdue = context.Time.GetElapsedTime(Interlocked.Read(ref _downSince)) >= MaxOrdinaryAbsence;
+        if (isOverdue && context.LogLimiter.Allows(peer.SiloId, LinkProblemKind.NotReached))
+            context.Log.NotReached(LogLevel.Warning, peer.SiloId, peer.Address, reason);
+        else if (!_hasLoggedAbsence)
+            context.Log.NotReached(LogLevel.Information, peer.SiloId, peer.Address, reason);
+        _hasLoggedAbsence = true;
     }
 
     private async Task PauseAsync(CancellationToken stopping)

@@ -19,6 +19,8 @@ namespace Coordinator.Server.Links;
 [RunsOnDedicatedThreads]
 internal sealed class LinkConnection
 {
+    private const string ClosedHere = "This server closed the link.", ClosedThere = "The other server closed the link.";
+
     private const int ChecksPerPing = 2;
     private const long MaxClockUs = 253_402_300_799_999_999; // The end of the year 9999, the maximum of DateTimeOffset.
     private static readonly TimeSpan CloseGrace = TimeSpan.FromMilliseconds(500);
@@ -88,6 +90,9 @@ internal sealed class LinkConnection
         return first == responded.Task;
     }
 
+    /// <summary>Returns whether a result of <see cref="RunAsync"/> means that one of the servers is stopping.</summary>
+    public static bool IsOrderlyClose(string reason) => reason is ClosedHere or ClosedThere;
+
     public void Abort(string reason)
     {
         Interlocked.CompareExchange(ref _reason, reason, null);
@@ -97,7 +102,7 @@ internal sealed class LinkConnection
     /// <summary>Sends the queued frames and then closes the connection.</summary>
     public void Close()
     {
-        Interlocked.CompareExchange(ref _reason, "This server closed the link.", null);
+        Interlocked.CompareExchange(ref _reason, ClosedHere, null);
         _outbox.Complete();
         _aborted.CancelAfter(CloseGrace);
     }
@@ -115,7 +120,7 @@ internal sealed class LinkConnection
         try
         {
             string? problem = await ReadAsync();
-            Interlocked.CompareExchange(ref _reason, problem ?? "The other server closed the link.", null);
+            Interlocked.CompareExchange(ref _reason, problem ?? ClosedThere, null);
         }
         catch (Exception e) when (IMessageChannel.IsLost(e))
         {

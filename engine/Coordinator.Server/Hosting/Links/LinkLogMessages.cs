@@ -8,11 +8,11 @@ internal static partial class LinkLogMessages
     [LoggerMessage(1200, LogLevel.Information, "Link to server {Silo} is up")]
     public static partial void LinkIsUp(this ILogger logger, string silo);
 
-    [LoggerMessage(1201, LogLevel.Warning, "Link to server {Silo} was lost: {Reason}")]
-    public static partial void LinkIsLost(this ILogger logger, string silo, string reason);
+    [LoggerMessage(EventId = 1201, Message = "Link to server {Silo} was lost: {Reason}")]
+    public static partial void LinkIsLost(this ILogger logger, LogLevel level, string silo, string reason);
 
-    [LoggerMessage(1202, LogLevel.Warning, "Cannot reach server {Silo} at {Address}: {Reason}")]
-    public static partial void NotReached(this ILogger logger, string silo, Uri address, string reason);
+    [LoggerMessage(EventId = 1202, Message = "Cannot reach server {Silo} at {Address}: {Reason}")]
+    public static partial void NotReached(this ILogger logger, LogLevel level, string silo, Uri address, string reason);
 
     [LoggerMessage(1203, LogLevel.Error, "Server {Silo} rejected this server ({Refusal}): {Reason}")]
     public static partial void RefusedBy(this ILogger logger, string silo, LinkRefusal refusal, string reason);
