@@ -98,7 +98,8 @@ public sealed class GracePeriodCreditTests
     public void An_operators_restore_and_an_unconfirmed_upgrade_count_only_log_time()
     {
         StateGroup Restore(long start) => new(RestoredState.Of(Recover(new StateGroup(), 100).State, Membership(), start, new Term(1), Period.LocksUs));
-        StateGroup earlier = new(CoordinationState.Create(StateSettings.Default, Membership(), 1, new Term(1), featureLevel: FeatureLevels.GracePeriodCredit - 1));
+        StateGroup earlier = new(
+            CoordinationState.Create(StateSettings.Default, Membership(), 1, new Term(1), featureLevel: FeatureLevels.GracePeriodCredit - 1));
 
         Assert.All([Restore(Start), Recover(Restore(200)), Recover(earlier)], group =>
         {
