@@ -41,7 +41,7 @@ public sealed class InApplicationWarningTests(PostgresServer server) : InApplica
         foreach ((IHost instance, NotedLogs logs) in current.Zip([primaryLogs, followerLogs]))
         {
             string warning = await logs.FirstAsync(4550).WaitAsync(WaitTimeout);
-            Assert.StartsWith(Environment.MachineName, warning.Split(": ")[^1], StringComparison.Ordinal);
+            Assert.StartsWith($"{Environment.MachineName}/{Environment.ProcessId}", warning.Split(": ")[^1], StringComparison.Ordinal);
             await UntilAsync(async () => await CheckAsync(instance) is { Status: HealthStatus.Degraded } result && result.Description == $"{warning}.");
         }
         await StopAsync(outdated);

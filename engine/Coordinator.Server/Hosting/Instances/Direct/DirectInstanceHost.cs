@@ -49,6 +49,8 @@ internal sealed class DirectInstanceHost(
         DirectConnectionModeMonitor monitor = _monitor = new(tables, keys, address, isReady, lifecycle, yields, log);
         OrleansHostOptions orleans = new()
         {
+            // Locks and job runs show an instance by its client name, which has the same default.
+            SiloName = $"{Environment.MachineName}/{Environment.ProcessId}",
             Address = address,
             SiloPort = ChoosePort(),
             Login = database.Login,

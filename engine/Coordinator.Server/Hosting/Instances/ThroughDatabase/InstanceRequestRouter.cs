@@ -68,7 +68,8 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
         _gateways = [.. _others.Select((others, group) => new DatabaseTransportGateway(group, LeaderTimeout, others, this))];
     }
 
-    public string Name { get; } = $"{Environment.MachineName}/{Guid.NewGuid().ToString()[..4]}";
+    /// <summary>The default client name, with a suffix that distinguishes processes with the same ID.</summary>
+    public string Name { get; } = $"{Environment.MachineName}/{Environment.ProcessId}/{Guid.NewGuid().ToString()[..4]}";
 
     /// <summary>Completes with the cluster id when it is known.</summary>
     public Task<Guid> Bootstrapped => _bootstrapped.Task;
