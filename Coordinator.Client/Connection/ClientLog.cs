@@ -138,6 +138,11 @@ internal static partial class ClientLog
     [LoggerMessage(4575, LogLevel.Warning, "This client wrote a key that might not switch the intended feature flag. {Warning}")]
     public static partial void FlagNotSwitched(ILogger log, string warning);
 
+    [LoggerMessage(4579, LogLevel.Warning,
+        "The configuration provider {Provider} threw {ExceptionType} while its settings were listed. Exception messages are withheld until the "
+        + "provider can list its settings, because they might contain its secrets")]
+    public static partial void SecretsNotListed(ILogger log, Type provider, Type exceptionType);
+
     [LoggerMessage(4090, LogLevel.Critical, "The client stopped because of an internal error")]
     public static partial void Faulted(ILogger log, Exception fault);
 }

@@ -20,8 +20,12 @@ internal static partial class SecretSettingDetector
     /// <inheritdoc cref="IsMasked(string, string?, bool)"/>
     public static bool IsMasked(Contracts.ConfigEntry entry) => IsMasked(entry.Key, TextDecoder.Decode(entry.Value.Span), entry.Secret);
 
-    public static bool Holds(string key, string? value) => IsSecret(key) || PathsOf(key, value).Any(IsSecret)
+    public static bool Holds(string key, string? value) => IsSecret(key, value) || SettingsOf(key, value).Any(setting => IsSecret(setting.Path, setting.Value))
         || (value is not null && (Credential().IsMatch(value) || NameInValue().Matches(value).Any(name => IsSecret(name.Value))));
+
+    /// <summary>Returns whether a setting in the value of a stored key is secret because of that key's name.</summary>
+    public static bool IsSecretByKey(string key, string path, string? value) =>
+        Holds(key, null) && !OrdinarySettingDetector.IsOrdinary($"{key}:{path}", value);
 
     /// <summary>
     /// Returns whether a file contains a Kubernetes Secret. Its values are secret whatever their names are, and its
@@ -29,10 +33,12 @@ internal static partial class SecretSettingDetector
     /// </summary>
     public static bool HasKubernetesSecret(string file) => SecretKind().IsMatch(file);
 
-    private static IEnumerable<string> PathsOf(string key, string? value) => value is not null && ParsedConfigEntry.MayBeJson(value)
+    private static IEnumerable<(string Path, string? Value)> SettingsOf(string key, string? value) => value is not null && ParsedConfigEntry.MayBeJson(value)
         && ParsedConfigEntry.Read(new ConfigEntry { Key = key, Value = Encoding.UTF8.GetBytes(value) }, SettingPath.OfWholeKey(key), out _) is { } parsed
-            ? parsed.Settings.Select(setting => setting.Key)
-            : [SettingPath.Of(key)];
+            ? parsed.Settings.Select(setting => (setting.Key, (string?)setting.Value))
+            : [(SettingPath.Of(key), value)];
+
+    private static bool IsSecret(string name, string? value) => IsSecret(name) && !OrdinarySettingDetector.IsOrdinary(name, value);
 
     private static bool IsSecret(string name) => Fragment().IsMatch(name) || Word().IsMatch(WordStart().Replace(name, "_"));
 

@@ -187,7 +187,8 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
     }
 
     private static IEnumerable<string> SecretsOf(Used used) => used.Setting.Settings
-        .Where(setting => used.Entry.IsSecret || SecretSettingDetector.Holds(used.Entry.Key, null) || SecretSettingDetector.Holds(setting.Key, setting.Value))
+        .Where(setting => used.Entry.IsSecret || SecretSettingDetector.IsSecretByKey(used.Entry.Key, setting.Key, setting.Value)
+            || SecretSettingDetector.Holds(setting.Key, setting.Value))
         .SelectMany(setting => SecretRedactor.WithCredentials(setting.Value ?? ""));
 
     private void Retire(Used? former)

@@ -5,6 +5,7 @@ using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -12,7 +13,8 @@ namespace Coordinator.Configuration.Provider;
 /// Validates the whole configuration that a change would give one host, across all of its Coordinator sources. The
 /// sources share this object, so each draft is validated once. This class is thread-safe.
 /// </summary>
-internal sealed class HostConfigurationValidator(OptionsValidationRunner options, IReadOnlyList<IRolloutTarget> sources, IConfiguration? settings)
+internal sealed class HostConfigurationValidator(
+    OptionsValidationRunner options, IReadOnlyList<IRolloutTarget> sources, IConfiguration? settings, ILogger? log)
 {
     /// <summary>More problems would not fit in a report.</summary>
     private const int MaxProblems = 50;
@@ -26,7 +28,8 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
     public static HostConfigurationValidator Of(IHost host, HostIntegrationServices hook) => OfHosts.GetValue(
         host, _ => new HostConfigurationValidator(
             new OptionsValidationRunner(host.Services, hook), [.. host.Services.GetServices<HostIntegrationServices>().Select(one => one.Source)],
-            host.Services.GetService<IConfiguration>()));
+            host.Services.GetService<IConfiguration>(),
+            host.Services.GetService<ILoggerFactory>()?.CreateLogger(ConfigurationProviderLogMessages.Category)));
 
     /// <summary>Validates a draft or rollout.</summary>
     /// <param name="clusterId">The cluster that stores the change. Sources of other clusters are unaffected.</param>
@@ -79,7 +82,7 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
         // A problem that exists without the changes causes only a warning, so that a repair can take several steps.
         IReadOnlyList<OptionsProblem> before = await options.FindProblemsAsync(previews, source => source.Before).ConfigureAwait(false);
         IReadOnlyList<OptionsProblem> after = await options.FindProblemsAsync(previews, source => source.After).ConfigureAwait(false);
-        IEnumerable<string> secrets = SecretRedactor.SecretsOf(settings)
+        IEnumerable<string> secrets = SecretRedactor.SecretsOf(settings, log)
             .Concat(sources.SelectMany(source => source.Secrets)).Concat(previews.SelectMany(preview => preview.Before.Secrets.Value));
         string problem = Describe(after.Except(before));
         return problem.Length > 0 ? new ValidationResult(problem) : new ValidationResult

@@ -161,7 +161,8 @@ internal sealed class InstanceRolloutDriver
     public bool Crashed(string problem) => Invoke(machine => machine.Crashed(Redact(problem), _settings.Revision));
 
     /// <summary>Returns the secrets of this source and of all other sources of its hosts.</summary>
-    public IEnumerable<string> FindSecrets() => _settings.Secrets.Concat(Hosts.All.SelectMany(host => SecretRedactor.SecretsOf(host.Configuration)));
+    public IEnumerable<string> FindSecrets() =>
+        _settings.Secrets.Concat(Hosts.All.SelectMany(host => SecretRedactor.SecretsOf(host.Configuration, _log)));
 
     /// <inheritdoc cref="InstanceRolloutStateMachine.SettingsChanged"/>
     public void Changed()

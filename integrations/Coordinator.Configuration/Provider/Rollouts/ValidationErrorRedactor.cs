@@ -20,7 +20,7 @@ internal static partial class ValidationErrorRedactor
         // Replace both kinds in one pass, because one value can be part of another.
         message = SecretRedactor.Redact(BinderValue().Replace(message, ""), secrets.Concat(values.SelectMany(SecretRedactor.WithCredentials)));
         foreach (string value in values.Where(value => value.Length >= SecretRedactor.MinUnquotedLength))
-            message = message.Replace(value, Hidden, StringComparison.OrdinalIgnoreCase);
+            message = SecretRedactor.Hide(message, value, StringComparison.OrdinalIgnoreCase);
         return SecretRedactor.RedactQuoted(message, quoted => values.Any(value => value.Contains(quoted, StringComparison.OrdinalIgnoreCase)));
     }
 
