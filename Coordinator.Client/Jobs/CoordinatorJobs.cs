@@ -15,6 +15,7 @@ public partial class CoordinatorJobs
 {
     private const int MaxPastRuns = 20;
     private const int FailuresLevel = 14;
+    private const int CancellationLevel = 15;
 
     private readonly ClientGroupRouter _groups;
 
@@ -48,7 +49,10 @@ public partial class CoordinatorJobs
     }
 
     /// <summary>Pauses a job, so that no scheduled run starts until <see cref="ResumeAsync"/> is called.</summary>
-    /// <remarks>A run in progress continues, and requested runs and reruns still start.</remarks>
+    /// <remarks>
+    /// A run in progress continues. Requested runs, reruns and their retries still start, unless you also call
+    /// <see cref="CancelWaitingRunsAsync(string, CancellationToken)"/>.
+    /// </remarks>
     /// <param name="name">The name of the job.</param>
     /// <param name="cancellationToken">
     /// A token that cancels the wait for the response. The job might still be paused.
@@ -127,7 +131,8 @@ public partial class CoordinatorJobs
     /// <summary>Stops the run of a job that is in progress. The job's schedule is not affected.</summary>
     /// <remarks>
     /// The instance that executes the run cancels the run's token, and the run ends when its code observes that token.
-    /// The method does not wait for the end. The run is not retried or restarted, regardless of how it ends.
+    /// The method does not wait for the end. The run is not retried or restarted, regardless of how it ends. Other
+    /// waiting runs of the job still start.
     /// </remarks>
     /// <param name="name">The name of the job.</param>
     /// <param name="fencingToken">
@@ -147,8 +152,38 @@ public partial class CoordinatorJobs
         if (fencingToken is { } token)
             ArgumentOutOfRangeException.ThrowIfNegativeOrZero(token, nameof(fencingToken));
         ChangeJob stop = new() { Name = name, Change = JobChange.StopRun, Token = fencingToken ?? 0 };
-        return await ChangeRunAsync(stop, $"Stopping a run of job '{name}' requires", cancellationToken).ConfigureAwait(false);
+        return await ChangeRunsAsync(stop, $"Stopping a run of job '{name}' requires", FailuresLevel, cancellationToken).ConfigureAwait(false) != 0;
     }
+
+    /// <summary>Cancels all waiting retries, reruns and requested runs of a job.</summary>
+    /// <remarks>
+    /// The job's schedule and its unresolved failures are not affected. A run in progress continues, and is retried if
+    /// it fails. To prevent that retry, also call <see cref="StopRunAsync"/>.
+    /// </remarks>
+    /// <param name="name">The name of the job.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The runs might still be canceled.
+    /// </param>
+    /// <returns>The number of canceled runs, which is 0 if the job does not exist.</returns>
+    /// <exception cref="CoordinatorException">
+    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 15.
+    /// </exception>
+    public virtual Task<int> CancelWaitingRunsAsync(string name, CancellationToken cancellationToken = default) =>
+        CancelAsync(name, scheduledFor: null, cancellationToken);
+
+    /// <summary>Cancels the retry, rerun or requested run of a job that is waiting for one due time.</summary>
+    /// <param name="name">The name of the job.</param>
+    /// <param name="scheduledFor">The <see cref="PendingRunDescription.ScheduledFor"/> of the waiting run.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait for the response. The run might still be canceled.
+    /// </param>
+    /// <returns>1 if the run was waiting, or 0 otherwise.</returns>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="scheduledFor"/> is before 1970.</exception>
+    /// <exception cref="CoordinatorException">
+    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 15.
+    /// </exception>
+    public virtual Task<int> CancelWaitingRunsAsync(string name, DateTimeOffset scheduledFor, CancellationToken cancellationToken = default) =>
+        CancelAsync(name, scheduledFor, cancellationToken);
 
     /// <summary>Lists the unresolved failures of the jobs whose names start with a prefix, across all groups.</summary>
     /// <remarks>
@@ -166,7 +201,12 @@ public partial class CoordinatorJobs
         new InlineResumingEnumerable<JobFailureDescription>(ListFailuresInOrderAsync(prefix, cancellationToken));
 
     /// <summary>Removes a failure from the result of <see cref="ListFailuresAsync"/> without a rerun.</summary>
-    /// <remarks>The job's past runs, its waiting retries and its health check are not affected.</remarks>
+    /// <remarks>
+    /// A waiting retry still starts, unless you also call
+    /// <see cref="CancelWaitingRunsAsync(string, DateTimeOffset, CancellationToken)"/>. The health check of a scheduled
+    /// job is not affected. From feature level 15, a <c>@manual</c> job is healthy again when the failure of its latest
+    /// run is dismissed.
+    /// </remarks>
     /// <param name="name">The name of the job.</param>
     /// <param name="scheduledFor">The due time of the failed run.</param>
     /// <param name="cancellationToken">
@@ -182,7 +222,7 @@ public partial class CoordinatorJobs
     {
         AcquireRequestExecutor.CheckName(name);
         ChangeJob dismiss = new() { Name = name, Change = JobChange.DismissFailure, DueUnixMs = DueMsOf(scheduledFor) };
-        return await ChangeRunAsync(dismiss, $"Dismissing a failure of job '{name}' requires", cancellationToken).ConfigureAwait(false);
+        return await ChangeRunsAsync(dismiss, $"Dismissing a failure of job '{name}' requires", FailuresLevel, cancellationToken).ConfigureAwait(false) != 0;
     }
 
     /// <summary>Removes a job that no instance registers anymore, together with its past runs and failures.</summary>
@@ -214,16 +254,25 @@ public partial class CoordinatorJobs
         $"{requires} feature level {level}. Upgrade all servers, or all instances that host Coordinator. "
             + $"Then run \"coordctl confirm-upgrade\" or call Cluster.ConfirmUpgradeAsync({level}).");
 
-    /// <summary>Sends a stop or a dismissal, and returns whether the cluster found the run.</summary>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
-    private async Task<bool> ChangeRunAsync(ChangeJob change, string requires, CancellationToken cancellationToken)
+    private async Task<int> CancelAsync(string name, DateTimeOffset? scheduledFor, CancellationToken cancellationToken)
+    {
+        AcquireRequestExecutor.CheckName(name);
+        ChangeJob cancel = new() { Name = name, Change = JobChange.CancelWaiting, DueUnixMs = scheduledFor is { } due ? DueMsOf(due) : 0 };
+        string requires = $"Canceling the waiting runs of job '{name}' requires";
+        return (int)await ChangeRunsAsync(cancel, requires, CancellationLevel, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Sends a change of individual runs. The returned token is 0 if no run matched.</summary>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
+    private async Task<long> ChangeRunsAsync(ChangeJob change, string requires, int level, CancellationToken cancellationToken)
     {
         CallResult completion = await _groups
             .RunAsync(new WriteOperation(new Command { ChangeJob = change }), GroupRoutingKey.Of(change.Name), cancellationToken).ConfigureAwait(false);
         (CommandAnswer response, _) = (CallResult.Responded)completion;
         ErrorCode code = response.Result.Error;
-        return code is ErrorCode.Ok or ErrorCode.JobNotFound ? response.Result.Token != 0
-            : throw (IsUnsupported(code) ? NotUpgraded(requires, FailuresLevel) : CoordinatorExceptionFactory.Of(code, response.Message));
+        return code is ErrorCode.Ok or ErrorCode.JobNotFound ? response.Result.Token
+            : throw (IsUnsupported(code) ? NotUpgraded(requires, level) : CoordinatorExceptionFactory.Of(code, response.Message));
     }
 
     /// <summary>Returns the groups that can contain names with a prefix.</summary>

@@ -60,6 +60,19 @@ public sealed record JobDescription
     /// <summary>Gets the number of failures that <see cref="CoordinatorJobs.ListFailuresAsync"/> lists.</summary>
     public int UnresolvedFailures { get; init; }
 
+    /// <summary>Gets the number of unresolved failures that were dropped because the list was full.</summary>
+    /// <value>
+    /// The count is reset 30 days after the latest drop, and when a dismissal leaves the job without failures. It is 0
+    /// below feature level 15.
+    /// </value>
+    public long DroppedFailures { get; init; }
+
+    /// <summary>Gets <see cref="Pending"/> followed by <see cref="AlsoPending"/>.</summary>
+    internal IEnumerable<PendingRunDescription> Waiting => Pending is null ? [] : AlsoPending.Prepend(Pending);
+
+    /// <summary>Gets a value indicating whether the feature level allows waiting runs to be canceled.</summary>
+    internal bool IsCancelable { get; init; }
+
     internal static JobDescription Of(JobInfo info) => new()
     {
         Name = info.Name,
@@ -75,6 +88,8 @@ public sealed record JobDescription
         InstanceCount = info.InstanceCount,
         LastSuccessAgo = info.LastSuccessUs < 0 ? null : TimeSpan.FromMicroseconds(info.LastSuccessUs),
         UnresolvedFailures = info.UnresolvedFailures,
+        DroppedFailures = info.DroppedFailures,
+        IsCancelable = info.Cancelable,
     };
 }
 
@@ -169,11 +184,15 @@ public sealed record PendingRunDescription
     /// <inheritdoc cref="JobRunDescription.IsAskedFor"/>
     public bool IsAskedFor { get; init; }
 
+    /// <summary>Gets a value indicating whether the run is a rerun of a past due time, or a retry of one.</summary>
+    public bool IsRerun { get; init; }
+
     internal static PendingRunDescription Of(PendingRun pending) => new()
     {
         ScheduledFor = DateTimeOffset.FromUnixTimeMilliseconds(pending.DueUnixMs),
         Attempt = pending.Attempt,
         Wait = TimeSpan.FromMicroseconds(pending.WaitUs),
         IsAskedFor = pending.AskedFor,
+        IsRerun = pending.Rerun,
     };
 }

@@ -21,6 +21,9 @@ public sealed record JobFailureDescription
     /// <summary>Gets a value indicating whether a retry or rerun of the due time is waiting or in progress.</summary>
     public bool IsRetrying { get; init; }
 
+    /// <summary>Gets the job's <see cref="JobDescription.DroppedFailures"/>.</summary>
+    public long DroppedFailures { get; init; }
+
     internal static JobFailureDescription Of(JobFailureInfo failure) => new()
     {
         JobName = failure.Job,
@@ -28,5 +31,6 @@ public sealed record JobFailureDescription
         ExceptionType = failure.ExceptionType,
         StackTrace = failure.StackTrace,
         IsRetrying = failure.Retrying,
+        DroppedFailures = failure.DroppedFailures,
     };
 }

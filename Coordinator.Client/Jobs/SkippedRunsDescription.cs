@@ -35,6 +35,7 @@ public sealed record SkippedRunsDescription
         JobSkipReason.ConcurrencyLimit => "the instances had reached MaxConcurrentRuns",
         JobSkipReason.DataLoss => "the cluster lost data, and the job might already have run",
         JobSkipReason.ClockChange => "the cluster's clock was set back, and the job might already have run",
+        JobSkipReason.Canceled => "a user canceled the waiting run",
         _ => "no instance could start the job in time",
     };
 }
@@ -59,4 +60,7 @@ public enum JobSkipReason
 
     /// <summary>The cluster's clock was set back, and the run might have taken place before that change.</summary>
     ClockChange = SkipReason.ClockChange,
+
+    /// <summary>A user canceled the waiting run for the due time.</summary>
+    Canceled = SkipReason.Canceled,
 }

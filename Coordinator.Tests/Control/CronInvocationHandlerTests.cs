@@ -205,6 +205,22 @@ public sealed class CronInvocationHandlerTests : IAsyncLifetime
     }
 
     [Fact]
+    public void A_scheduled_run_waits_for_a_rerun_in_progress()
+    {
+        JobInfo job = new() { DueAfterUnixMs = 2000, Run = new JobRunInfo { DueUnixMs = 1000, Rerun = true, StartedUnixMs = 3500 } };
+
+        Assert.Equal(new CronRunAction.Wait(null), CronRunPlanner.Next(job, dueUnixMs: 3000, stays: false));
+    }
+
+    [Fact]
+    public void An_invocation_reports_that_its_run_was_canceled()
+    {
+        JobInfo job = new() { DueAfterUnixMs = 2000, Skipped = { new SkippedRuns { FirstDueUnixMs = 2000, Reason = SkipReason.Canceled } } };
+
+        Assert.Equal(new CronRunAction.End("A user canceled the run.") { IsProblem = true }, CronRunPlanner.Next(job, dueUnixMs: 2000, stays: false));
+    }
+
+    [Fact]
     public void A_waiting_rerun_does_not_hide_the_retry_of_the_scheduled_run()
     {
         JobInfo job = new()

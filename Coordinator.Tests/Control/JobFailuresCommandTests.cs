@@ -37,6 +37,36 @@ public sealed class JobFailuresCommandTests
         Assert.Equal((28, true), (job.UnresolvedFailures, jobs.Info("other")!.Pending.Rerun));
     }
 
+    [Theory]
+    [InlineData(FeatureLevels.JobCancellation, "run \"coordctl job cancel-waiting nightly\"", "dropped because the list was full: 10")]
+    [InlineData(FeatureLevels.JobCancellation - 1, "requires feature level 15", "retains only the latest 50")]
+    public async Task A_pause_a_stop_and_a_dismissal_list_the_runs_that_still_start(int level, string offer, string dropped)
+    {
+        await using StateMachineGateway group = new(state: CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: level));
+        group.UnixMs = Night.AddDays(1).ToUnixTimeMilliseconds();
+        JobGroup jobs = new(group.Log);
+        long session = jobs.Follow();
+        for (int minute = 0; minute < 60; minute++)
+            jobs.Fail(session, Night.AddMinutes(minute).ToUnixTimeMilliseconds() + 7);
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
+        Assert.Contains(dropped, (await RunAsync(silo, "failures", "--rerun")).Error, StringComparison.Ordinal);
+
+        foreach (string[] command in (string[][])[["pause", JobGroup.Job], ["stop", JobGroup.Job], ["failures", "--dismiss"]])
+        {
+            string notice = (await RunAsync(silo, command)).Error;
+            Assert.Contains("50 waiting runs of nightly will still start", notice, StringComparison.Ordinal);
+            Assert.Contains(offer, notice, StringComparison.Ordinal);
+        }
+
+        string one = (await RunAsync(silo, "cancel-waiting", JobGroup.Job, "--due", HumanTimeFormat.Format(Night.AddMinutes(30)))).Error;
+        string rest = (await RunAsync(silo, "cancel-waiting", JobGroup.Job)).Error;
+        bool cancels = level >= FeatureLevels.JobCancellation;
+        Assert.Contains(cancels ? "canceled 1 waiting run of" : offer, one, StringComparison.Ordinal);
+        Assert.Contains(cancels ? "canceled 49 waiting runs of" : offer, rest, StringComparison.Ordinal);
+        Assert.Equal(cancels, jobs.Info()!.Pending is null);
+    }
+
     [Fact]
     public async Task Before_the_upgrade_is_confirmed_the_commands_name_the_required_level()
     {

@@ -104,7 +104,7 @@ public sealed class BackgroundWorkExecutionTests : JobTest
         await Cluster.SkipAsync(Hour + Minute);
 
         string message = (await one.Client.Jobs.GetAsync("traced/j"))!.Runs[0].Message;
-        Assert.Matches(@"^InvalidOperationException: ü+ ---> IOException: The disk is full\. \(trace [0-9a-f]{32}\)$", message);
+        Assert.Matches(@"^InvalidOperationException: ü+[.]{3} ---> IOException: The disk is full\. \(trace [0-9a-f]{32}\)$", message);
         Assert.InRange(Encoding.UTF8.GetByteCount(message), 255, 256);
     }
 

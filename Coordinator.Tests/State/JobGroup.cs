@@ -120,6 +120,9 @@ internal sealed class JobGroup(StateGroup group)
     public ApplyResult Dismiss(long due) =>
         Log.Apply(new Command { ChangeJob = new ChangeJob { Name = Job, Change = JobChange.DismissFailure, DueUnixMs = due, AsOfUnixMs = NowMs } });
 
+    public ApplyResult Cancel(long due = 0) =>
+        Log.Apply(new Command { ChangeJob = new ChangeJob { Name = Job, Change = JobChange.CancelWaiting, DueUnixMs = due, AsOfUnixMs = NowMs } });
+
     /// <summary>Starts the run that is due at the given time, and reports that it failed.</summary>
     public void Fail(long session, long due, string job = Job, string trace = "")
     {

@@ -38,7 +38,7 @@ public sealed class JobPropertyTests
     private void Run(int seed)
     {
         var random = new Random(seed);
-        int level = random.GetItems([FeatureLevels.Jobs - 1, FeatureLevels.JobFailures - 1, FeatureLevels.Known, FeatureLevels.Known], 1)[0];
+        int level = random.GetItems([FeatureLevels.Jobs - 1, FeatureLevels.JobFailures - 1, FeatureLevels.JobFailures, FeatureLevels.Known], 1)[0];
         var group = new StateGroup(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new(1), featureLevel: level));
         var model = new JobsReferenceModel((name, token) => group.Lock(name)?.Holders.Any(holder => holder.Token == token) == true);
         List<long> sessions = [];
@@ -109,6 +109,8 @@ public sealed class JobPropertyTests
             case 3:
                 command.ChangeJob = new ChangeJob { Name = job, Change = Changes[random.Next(Changes.Length)], AsOfUnixMs = nowMs };
                 command.ChangeJob.DueUnixMs = group.State.Jobs.Failures.Of(job) is [var oldest, ..] ? oldest.DueMs : nowMs;
+                if (command.ChangeJob.Change == JobChange.CancelWaiting && random.Next(3) > 0)
+                    command.ChangeJob.DueUnixMs = 0;
                 command.ChangeJob.Token = random.Next(3) == 0 ? group.LastIndex : 0;
                 break;
             case 10 when random.Next(4) == 0:

@@ -59,7 +59,8 @@ internal sealed class ReferencePermissions(AccessPolicy asked, AccessFixture thi
         { SetSemaphoreLimit: { } set } => _policy.Allows(who, Permission.Force, AccessKind.Semaphore, set.Name),
         { PutJob: { } put } => CanHold(who, HoldingKind.Lock, put.Name),
         { ChangeJob: { } change } => _policy.Allows(
-            who, change.Change is JobChange.RunNow or JobChange.Rerun or JobChange.StopRun ? Permission.Hold : Permission.Force, AccessKind.Lock, change.Name),
+            who, change.Change is JobChange.RunNow or JobChange.Rerun or JobChange.StopRun or JobChange.CancelWaiting ? Permission.Hold : Permission.Force,
+            AccessKind.Lock, change.Name),
         { CompactConfig: not null } or { PutAccessPolicy: not null } or { CreateAccessToken: not null } or { EndAccessToken: not null }
             or { EndHoldBack: not null } =>
             _policy.AllowsAny(who, Permission.Administer),

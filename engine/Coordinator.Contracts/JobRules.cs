@@ -36,7 +36,7 @@ public static class JobRules
 
     /// <summary>Returns the permission on the job's lock that a change requires.</summary>
     public static Permission PermissionFor(JobChange change) =>
-        change is JobChange.RunNow or JobChange.Rerun or JobChange.StopRun ? Permission.Hold : Permission.Force;
+        change is JobChange.RunNow or JobChange.Rerun or JobChange.StopRun or JobChange.CancelWaiting ? Permission.Hold : Permission.Force;
 
     /// <summary>Returns why a run's message or exception type is invalid, or <see langword="null"/>.</summary>
     public static string? MessageProblem(string? text) => SizeProblem(text, MessageBytesMax) ?? ResourceName.LabelProblem(text);
@@ -100,17 +100,21 @@ public static class JobRules
                 return Invalid("The ranges of skipped runs must be in ascending order and must not overlap.");
             if (range.Count < 1 || range.Count - 1 > range.LastDueUnixMs - range.FirstDueUnixMs)
                 return Invalid($"{range.Count} is not a possible number of skipped runs for its range.");
-            if (!Enum.IsDefined(range.Reason))
+            // Only the group records a cancellation, and earlier versions reject that reason.
+            if (!Enum.IsDefined(range.Reason) || range.Reason == SkipReason.Canceled)
                 return Invalid("The reason for skipping runs is not supported by this version.");
             previousMs = range.LastDueUnixMs;
         }
         return CheckTime(report.AfterUnixMs) ?? CheckTime(previousMs) ?? CheckTime(report.QueuedDueUnixMs);
     }
 
-    private static (ErrorCode, string)? CheckDueTime(ChangeJob change) =>
-        change.Change is not (JobChange.Rerun or JobChange.DismissFailure) ? null
-        : change.DueUnixMs == 0 ? Invalid($"A {(change.Change == JobChange.Rerun ? "rerun" : "dismissal")} must specify its due time.")
-        : CheckTime(change.DueUnixMs);
+    private static (ErrorCode, string)? CheckDueTime(ChangeJob change) => change switch
+    {
+        { Change: JobChange.Rerun, DueUnixMs: 0 } => Invalid("A rerun must specify its due time."),
+        { Change: JobChange.DismissFailure, DueUnixMs: 0 } => Invalid("A dismissal must specify its due time."),
+        { Change: JobChange.Rerun or JobChange.DismissFailure or JobChange.CancelWaiting } => CheckTime(change.DueUnixMs),
+        _ => null,
+    };
 
     private static string? SizeProblem(string? text, int maxBytes) =>
         System.Text.Encoding.UTF8.GetByteCount(text ?? "") > maxBytes ? $"The text is longer than {maxBytes} UTF-8 bytes." : null;

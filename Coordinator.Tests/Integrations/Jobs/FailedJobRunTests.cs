@@ -74,6 +74,19 @@ public sealed class FailedJobRunTests : JobTest
     }
 
     [Fact]
+    public void An_aggregate_shows_the_stack_of_each_exception_and_every_omission_is_marked()
+    {
+        AggregateException fault = new(Enumerable.Range(0, 9).Select(i =>
+            ExceptionDispatchInfo.SetRemoteStackTrace(new IOException(new string('é', 400)), $"   at Shop.Part{i}()")));
+
+        string trace = StackTraceFormatter.Of(fault, text => text).StackTrace;
+
+        Assert.Null(JobRules.StackTraceProblem(trace));
+        Assert.Matches(@"(?s)é\.\.\.\n   at Shop.Part0.*Part1.*Part2.*Part3.*\.\.\. 4 of 10 exceptions omitted.*Part8", trace);
+        Assert.Equal(("abcde", "ab..."), (FailureSummaryFormatter.Shorten("abcde", 5), FailureSummaryFormatter.Shorten("abcdef", 5)));
+    }
+
+    [Fact]
     public void The_latest_50_due_times_that_data_loss_has_skipped_are_reported_as_lost()
     {
         JobScheduleHistory hourly = new([new SchedulePeriod(JobSchedule.Parse("0 * * * *", "UTC", Name), Midnight, DateTimeOffset.MaxValue)]);

@@ -86,6 +86,7 @@ public sealed class JobScheduleTests
     [InlineData("0 2 * *", "UTC", "five fields (minute, hour, day of the month, month, day of the week)")]
     [InlineData("0 0 2 * * ? 2026", "UTC", "The seventh field of Quartz (the year) is not supported")]
     [InlineData("0 0 31 2 *", "UTC", "never occurs")]
+    [InlineData("0 0 31 2 *", "UTC", "use \"@manual\"")]
     [InlineData("@fortnightly", "UTC", "\"@fortnightly\" is not a valid cron expression")]
     [InlineData("@every month", "", "Specify an interval such as")]
     [InlineData("00:00", "", "For a daily time, write \"0 0 * * *\"")]

@@ -141,6 +141,7 @@ internal static class HttpBadInputTable
         ["POST /v1/jobs/{name}/run-now"] = ChangedJob,
         ["POST /v1/jobs/{name}/rerun"] = new("""{"dueAt":"2026-01-31T02:00:00Z"}""", [.. PerhapsInSession, Time("dueAt", required: true)]),
         ["POST /v1/jobs/{name}/stop"] = new("{}", [.. PerhapsInSession, Count("token")]),
+        ["POST /v1/jobs/{name}/cancel-waiting"] = new("{}", [.. PerhapsInSession, Time("dueAt")]),
         ["POST /v1/jobs/{name}/dismiss"] = new("""{"dueAt":"2026-01-31T02:00:00Z"}""", [.. PerhapsInSession, Time("dueAt", required: true)]),
         ["GET /v1/job-failures"] = new("{}", [.. Page.Where(field => field.Name != "after"), Prefix("prefix"), Count("before")],
             ("""{"name":"a","prefix":"a"}""", ErrorCode.InvalidRequest), ("""{"name":"a//b"}""", ErrorCode.InvalidName)),

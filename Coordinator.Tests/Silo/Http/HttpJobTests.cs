@@ -109,6 +109,21 @@ public sealed class HttpJobTests : IAsyncLifetime
         Assert.False((await PostAsync("dismiss", Due)).GetProperty("dismissed").GetBoolean());
     }
 
+    [Fact]
+    public async Task One_or_all_waiting_runs_are_canceled()
+    {
+        await PostAsync("schedule", """ "schedule":"@hourly" """);
+        foreach (int hour in (int[])[1, 2, 3])
+            await PostAsync("rerun", $""" "dueAt":"2020-01-01T0{hour}:00:00Z" """);
+        Assert.True((await GetAsync()).GetProperty("cancelable").GetBoolean());
+
+        Assert.Equal(1, (await PostAsync("cancel-waiting", """ "dueAt":"2020-01-01T02:00:00Z" """)).GetProperty("canceled").GetInt32());
+        Assert.Equal(2, (await _silo.SendAsync("POST", $"{Job}/cancel-waiting")).Json.GetProperty("canceled").GetInt32());
+
+        Assert.Equal(0, (await _silo.SendAsync("POST", $"{Job}/cancel-waiting")).Json.GetProperty("canceled").GetInt32());
+        Assert.False((await GetAsync()).TryGetProperty("pending", out _));
+    }
+
     private async Task<JsonElement> GetAsync() => (await _silo.SendAsync("GET", Job)).Json;
 
     private async Task<JsonElement> PostAsync(string verb, string fields)

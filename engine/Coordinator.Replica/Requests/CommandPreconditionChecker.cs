@@ -35,6 +35,7 @@ internal sealed class CommandPreconditionChecker(ReplicaContext replica, Command
             Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.Rerun => "A rerun of a job",
             Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.StopRun => "Stopping a job run",
             Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.DismissFailure => "Dismissing a job failure",
+            Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.CancelWaiting => "Canceling the waiting runs of a job",
             Command.OperationOneofCase.Transaction => $"A rollout of more than {(Limits.TransactionOperationsMax / 2) - 1} settings",
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.GuardedReleases => "An access policy with the permission \"report\"",
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Jobs => "An access policy with a job quota",

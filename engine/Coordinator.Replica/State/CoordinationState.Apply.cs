@@ -69,7 +69,7 @@ public sealed partial class CoordinationState
             : Execute(command, context);
         Holdings.Serve(context);
         Config.CompactToLimits(LogTimeUs);
-        Jobs.Failures.Expire(LogTimeUs);
+        Jobs.ExpireFailures(context);
         if (result.WaitIndex != 0)
             result = FinalIfEnded(result, effects, before.WaitsEnded);
         if (result.Result.Error == ErrorCode.Compacted && command?.RollBackConfig is { } rollBack && ConfigCommands.DescribeLoss(rollBack) is { } loss)
@@ -227,6 +227,7 @@ public sealed partial class CoordinationState
                 FeatureLevel = Math.Max(FeatureLevel, command.RaiseFeatureLevel.Level);
                 // The level determines which quotas the keys of rollouts count toward.
                 Quotas.Restart(this);
+                Jobs.NoteUpgrade(context);
                 return new ApplyResult(Nothing, 0);
             case Command.OperationOneofCase.AdvanceTime:
             case Command.OperationOneofCase.CheckState:
@@ -418,8 +419,8 @@ public sealed partial class CoordinationState
     {
         ChangeJob change = command.ChangeJob;
         StoredCommandResult result = Jobs.Change(change, context);
-        // A stop or a dismissal that found nothing has changed nothing, and is therefore not audited.
-        if (change.Change is JobChange.StopRun or JobChange.DismissFailure && result.Token == 0)
+        // A change that found no matching run has changed nothing, and is therefore not audited.
+        if (change.Change is JobChange.StopRun or JobChange.DismissFailure or JobChange.CancelWaiting && result.Token == 0)
             return result;
         if (change.Change == JobChange.StopRun)
             Holdings.RequestRelease(new RequestRelease { Name = change.Name, Token = result.Token }, context);
@@ -434,6 +435,7 @@ public sealed partial class CoordinationState
         JobChange.Rerun => "rerun-job",
         JobChange.StopRun => "stop-job-run",
         JobChange.DismissFailure => "dismiss-job-failure",
+        JobChange.CancelWaiting => "cancel-job-runs",
         _ => "remove-job",
     };
 

@@ -35,7 +35,7 @@ public sealed partial class CoordinationState
         _hash = new StateHash(origin.Hash);
         Access = new AccessControl(settings.OperatorsAdminister, () => FeatureLevel);
         Sessions = new SessionTable(settings, _deadlines, Quotas, _size);
-        Jobs = new JobTable(_deadlines, Quotas, _size);
+        Jobs = new JobTable(_deadlines, Quotas, _size, () => FeatureLevel);
         Holdings = new LockTable(settings, _deadlines, Quotas, _size, Jobs);
         Holdings.Activity.SinceUnixMs = origin.UnixMs;
         ForcedReleases = new ForcedReleaseLog(settings.ForcedReleasesKept);

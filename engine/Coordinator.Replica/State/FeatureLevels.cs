@@ -116,6 +116,15 @@ public static class FeatureLevels
     /// <summary>The level from which a group retains unresolved job failures, and a user can stop a run.</summary>
     internal const int JobFailures = 14;
 
+    /// <summary>The level from which a user can cancel the waiting runs of a job.</summary>
+    internal const int JobCancellation = 15;
+
+    /// <summary>
+    /// The level from which a job counts its dropped failures, and a manual job is healthy once the failure of its
+    /// latest run is no longer listed.
+    /// </summary>
+    internal const int JobFailureTracking = 15;
+
     /// <summary>
     /// The level from which the audit log records rollbacks and the steps of rollouts as actions, and describes the
     /// client of a change that has no session.
@@ -349,6 +358,7 @@ public static class FeatureLevels
     {
         JobChange.Rerun => JobReruns,
         JobChange.StopRun or JobChange.DismissFailure => JobFailures,
+        JobChange.CancelWaiting => JobCancellation,
         _ => Jobs,
     };
 

@@ -106,10 +106,10 @@ internal sealed class GroupSummaryBuilder(CoordinationState state, Principal who
     private void Count(Job job)
     {
         _summary.Jobs++;
-        CompletedJobRun? failure = OverdueJobFinder.FindFailure(job);
+        CompletedJobRun? failure = OverdueJobFinder.FindFailure(state.Jobs, job);
         if (failure is not null)
             _summary.FailedJobs++;
-        else if (OverdueJobFinder.IsLate(job, unixMs))
+        else if (OverdueJobFinder.IsLate(state.Jobs, job, unixMs))
             _summary.OverdueJobs++;
         else
             return;

@@ -45,7 +45,7 @@ internal sealed class StateSizeEstimator
         int bytes = JobBytes + Of(job.Name) + Of(job.Schedule) + Of(job.Owner ?? "")
             + (sizeof(ulong) * (job.Replaced.Count + (2 * job.Started.Ranges.Count))) + (FollowerBytes * job.Followers.Count)
             + (job.Run is { } run ? RunBytes + Of(run.Instance) : 0) + (RequestedRunBytes * job.Requested.Count)
-            + (4 * sizeof(long) * job.Ledger.Skipped.Count);
+            + (4 * sizeof(long) * job.Ledger.Skipped.Count) + (sizeof(long) * job.Canceled.Count);
         foreach (PreviousJobSchedule earlier in job.Earlier)
             bytes += ReplacedScheduleBytes + Of(earlier.Text);
         foreach (CompletedJobRun past in job.Past)

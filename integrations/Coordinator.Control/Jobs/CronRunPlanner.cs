@@ -31,13 +31,17 @@ internal static class CronRunPlanner
             if (untilDueMs > 0)
                 return new CronRunAction.Wait(TimeSpan.FromMilliseconds(untilDueMs));
             bool isAskedFor = pending is { AskedFor: true } && pending.DueUnixMs == dueUnixMs;
-            return isAskedFor || (stays && run.DueUnixMs == dueUnixMs)
+            // A rerun is not an overlap, so the scheduled run starts after it.
+            bool followsRerun = run.Rerun && dueUnixMs > job.DueAfterUnixMs && !job.Paused;
+            return isAskedFor || followsRerun || (stays && run.DueUnixMs == dueUnixMs)
                 ? new CronRunAction.Wait(null)
                 : new CronRunAction.End(
                     $"{run.Instance} has been running the job for {CommandLineDurationFormat.Format(TimeSpan.FromMicroseconds(run.StartedAgoUs))}.");
         }
         if (!job.Paused && dueUnixMs > job.DueAfterUnixMs)
             return new CronRunAction.Start(dueUnixMs, Attempt: 1, Failures: 0);
+        if (pending?.DueUnixMs != dueUnixMs && job.Skipped.Any(range => range.Reason == SkipReason.Canceled && range.FirstDueUnixMs == dueUnixMs))
+            return new CronRunAction.End("A user canceled the run.") { IsProblem = true };
         if (pending is null)
         {
             bool isUnknown = job.Runs is [{ Outcome: RunOutcome.Lost, Message.Length: > 0 } last, ..] && last.DueUnixMs == dueUnixMs;

@@ -44,8 +44,9 @@ internal static class JobCommands
         JobRerunCommand.Build(Name),
         JobFailuresCommand.Build(),
         Stop(),
-        Change("pause", "Stops starting runs until the job is resumed. A run in progress continues.",
-            _ => true, (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled)),
+        JobCancelWaitingCommand.Build(Name, Partitions),
+        Change("pause", "Stops starting scheduled runs until the job is resumed. A run in progress continues, and requested runs and reruns still start.",
+            _ => true, (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled), reportsWaitingRuns: true),
         Change("resume", "Resumes the job's schedule. Runs that were due during the pause are skipped.",
             _ => true, (jobs, name, cancelled) => jobs.ResumeAsync(name, cancelled)),
         Change("remove", "Removes the job and its run history. Fails if an application instance still registers the job.",
@@ -91,43 +92,69 @@ internal static class JobCommands
 
     private static Command Stop()
     {
-        Command stop = new("stop", "Cancels the run that is in progress, without a retry. Exits with code 1 if the job is not running.") { Name, Partitions };
+        Command stop = new(
+            "stop", "Cancels the run that is in progress, without a retry. Waiting runs still start. Exits with code 1 if the job is not running.")
+        {
+            Name, Partitions,
+        };
         stop.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             string name = parsed.GetRequiredValue(Name);
             if (parsed.GetValue(Partitions))
-                return await ChangeAllAsync(client, parsed, job => job.Run is not null, (job, token) => client.Jobs.StopRunAsync(job, null, token), cancelled);
+            {
+                int code = await ChangeAllAsync(
+                    client, parsed, job => job.Run is not null, (job, token) => client.Jobs.StopRunAsync(job, null, token), cancelled);
+                await ReportWaitingRunsAsync(client, parsed, cancelled);
+                return code;
+            }
+
             bool wasRunning = await client.Jobs.StopRunAsync(name, cancellationToken: cancelled);
             if (!wasRunning && await client.Jobs.GetAsync(name, cancelled) is null)
                 return await ReportMissingAsync(client, parsed, cancelled);
             await Console.Error.WriteLineAsync(wasRunning
                 ? $"coordctl: requested a stop of {name}. The run ends when its code observes the cancellation."
                 : $"coordctl: job {name} is not running.");
+            await ReportWaitingRunsAsync(client, parsed, cancelled);
             return wasRunning ? ExitCode.Done : ExitCode.No;
         });
         return stop;
     }
 
     private static Command Change(
-        string verb, string description, Func<JobDescription, bool> applies, Func<CoordinatorJobs, string, CancellationToken, Task<bool>> change)
+        string verb, string description, Func<JobDescription, bool> applies, Func<CoordinatorJobs, string, CancellationToken, Task<bool>> change,
+        bool reportsWaitingRuns = false)
     {
         Command command = new(verb, description) { Name, Partitions };
         command.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            int code = ExitCode.Done;
             if (parsed.GetValue(Partitions))
-                return await ChangeAllAsync(client, parsed, applies, (name, token) => change(client.Jobs, name, token), cancelled);
-            return await change(client.Jobs, parsed.GetRequiredValue(Name), cancelled) ? ExitCode.Done : await ReportMissingAsync(client, parsed, cancelled);
+                code = await ChangeAllAsync(client, parsed, applies, (name, token) => change(client.Jobs, name, token), cancelled);
+            else if (!await change(client.Jobs, parsed.GetRequiredValue(Name), cancelled))
+                return await ReportMissingAsync(client, parsed, cancelled);
+
+            if (reportsWaitingRuns)
+                await ReportWaitingRunsAsync(client, parsed, cancelled);
+            return code;
         });
         return command;
     }
 
-    private static async Task<int> ChangeAllAsync(
+    private static Task ReportWaitingRunsAsync(CoordinatorClient client, ParseResult parsed, CancellationToken cancelled)
+    {
+        bool isPrefix = parsed.GetValue(Partitions);
+        return WaitingRunNotice.WriteAsync(client.Jobs, isPrefix ? PartitionPrefixOf(parsed) : parsed.GetRequiredValue(Name), isPrefix, null, cancelled);
+    }
+
+    private static string PartitionPrefixOf(ParseResult parsed) => $"{parsed.GetRequiredValue(Name).TrimEnd('/')}/";
+
+    public static async Task<int> ChangeAllAsync(
         CoordinatorClient client, ParseResult parsed, Func<JobDescription, bool> applies, Func<string, CancellationToken, Task<bool>> change,
         CancellationToken cancelled)
     {
-        string prefix = $"{parsed.GetRequiredValue(Name).TrimEnd('/')}/";
+        string prefix = PartitionPrefixOf(parsed);
         List<JobDescription> jobs = await client.Jobs.ListAsync(prefix, abandoned: true, cancelled).ToListAsync(cancelled);
         int changed = 0;
         foreach (JobDescription[] batch in jobs.Where(applies).Chunk(MaxConcurrentChanges))
@@ -165,8 +192,8 @@ internal static class JobCommands
     {
         Console.WriteLine(CommandOutputWriter.Printable($"{job.Name} ({job.Schedule})"));
         Console.WriteLine(CommandOutputWriter.Printable($"  next run: {NextOf(job)}"));
-        foreach (PendingRunDescription pending in job.Pending is { } first ? job.AlsoPending.Prepend(first) : [])
-            Console.WriteLine($"  waiting: attempt {pending.Attempt} for {HumanTimeFormat.Format(pending.ScheduledFor)}");
+        foreach (PendingRunDescription pending in job.Waiting)
+            Console.WriteLine($"  waiting: {WaitingRunNotice.Describe(pending)}");
         if (job.Run is { } run)
         {
             Console.WriteLine(CommandOutputWriter.Printable($"  running on {run.Instance} for {CommandLineDurationFormat.Format(run.Duration)}, "
@@ -175,8 +202,13 @@ internal static class JobCommands
         Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {CommandLineDurationFormat.Format(ago)} ago" : "  last success: never");
         if (job.UnresolvedFailures > 0)
             Console.WriteLine($"  unresolved failures: {job.UnresolvedFailures} (run \"coordctl job failures {job.Name}\")");
+        if (JobFailuresCommand.DescribeDropped(job.UnresolvedFailures, job.DroppedFailures) is { } dropped)
+            Console.WriteLine($"  {dropped}");
         if (job.InstanceCount > 0)
-            Console.WriteLine(CommandOutputWriter.Printable($"  instances: {string.Join(", ", job.Instances)}"));
+        {
+            string more = job.InstanceCount > job.Instances.Count ? $" and {job.InstanceCount - job.Instances.Count} more" : "";
+            Console.WriteLine(CommandOutputWriter.Printable($"  instances: {string.Join(", ", job.Instances)}{more}"));
+        }
         if (job.Runs.Count > 0)
         {
             CommandOutputWriter.WriteTable(["due", "attempt", "outcome", "took", "where", "message"], job.Runs.Select(past => (IReadOnlyList<string>)

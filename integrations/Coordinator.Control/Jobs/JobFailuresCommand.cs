@@ -18,7 +18,7 @@ internal static class JobFailuresCommand
         Option<ParsedTime?> until = TimeOptionFactory.Create("--until", "Selects only runs that were due at or before this time.");
         Option<bool> traces = new("--stack-traces") { Description = "Prints the stack trace of each failure." };
         Option<bool> rerun = new("--rerun") { Description = "Reruns the selected failures, except those that are already being retried." };
-        Option<bool> dismiss = new("--dismiss") { Description = "Removes the selected failures from the list without a rerun." };
+        Option<bool> dismiss = new("--dismiss") { Description = "Removes the selected failures from the list. A waiting retry or rerun still starts." };
         Command command = new("failures", "Lists the unresolved failed and lost runs of all jobs, and reruns or dismisses them.")
         {
             prefix, since, until, traces, rerun, dismiss,
@@ -34,8 +34,9 @@ internal static class JobFailuresCommand
             long first = TimeOptionFactory.Read(parsed, since)?.ToUnixTimeSeconds() ?? 0;
             long last = TimeOptionFactory.Read(parsed, until)?.ToUnixTimeSeconds() ?? long.MaxValue;
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            List<JobFailureDescription> failures = await client.Jobs.ListFailuresAsync(parsed.GetRequiredValue(prefix), cancelled)
-                .Where(failure => failure.Run.ScheduledFor.ToUnixTimeSeconds() is var due && first <= due && due <= last).ToListAsync(cancelled);
+            List<JobFailureDescription> all = await client.Jobs.ListFailuresAsync(parsed.GetRequiredValue(prefix), cancelled).ToListAsync(cancelled);
+            List<JobFailureDescription> failures =
+                all.FindAll(failure => failure.Run.ScheduledFor.ToUnixTimeSeconds() is var due && first <= due && due <= last);
             if (CommandOutputWriter.IsJson(parsed))
                 failures.ForEach(CommandOutputWriter.WriteJson);
             else if (failures.Count == 0)
@@ -44,12 +45,40 @@ internal static class JobFailuresCommand
                 failures.ForEach(WriteWithStackTrace);
             else
                 CommandOutputWriter.WriteTable(["job", "due", "attempt", "outcome", "where", "message"], failures.Select(RowOf));
-            return parsed.GetValue(rerun)
-                ? await ChangeAsync("requested a rerun of", failures.FindAll(failure => !failure.IsRetrying), client.Jobs.RerunAsync, cancelled)
-                : parsed.GetValue(dismiss) ? await ChangeAsync("dismissed", failures, client.Jobs.DismissFailureAsync, cancelled)
-                : ExitCode.Done;
+            await ReportDroppedAsync(all);
+
+            if (parsed.GetValue(rerun))
+                return await ChangeAsync("requested a rerun of", failures.FindAll(failure => !failure.IsRetrying), client.Jobs.RerunAsync, cancelled);
+            return parsed.GetValue(dismiss) ? await DismissAsync(client.Jobs, parsed.GetRequiredValue(prefix), failures, cancelled) : ExitCode.Done;
         });
         return command;
+    }
+
+    /// <summary>Returns why a job's list of failures is or might be incomplete, or null if it is complete.</summary>
+    public static string? DescribeDropped(int listed, long dropped)
+    {
+        if (dropped > 0)
+            return $"earlier failures that were dropped because the list was full: {dropped}";
+        // Below feature level 15, the cluster does not count the dropped failures.
+        return listed == Contracts.JobRules.RetainedFailures ? $"the list is full, and retains only the latest {listed} failures" : null;
+    }
+
+    private static async Task ReportDroppedAsync(List<JobFailureDescription> failures)
+    {
+        foreach (IGrouping<string, JobFailureDescription> job in failures.GroupBy(failure => failure.JobName))
+        {
+            if (DescribeDropped(job.Count(), job.First().DroppedFailures) is { } dropped)
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {job.Key}: {dropped}."));
+        }
+    }
+
+    private static async Task<int> DismissAsync(CoordinatorJobs jobs, string prefix, List<JobFailureDescription> failures, CancellationToken cancelled)
+    {
+        int code = await ChangeAsync("dismissed", failures, jobs.DismissFailureAsync, cancelled);
+        HashSet<(string, DateTimeOffset)> dismissed = [.. failures.Select(failure => (failure.JobName, failure.Run.ScheduledFor))];
+        if (failures.Exists(failure => failure.IsRetrying))
+            await WaitingRunNotice.WriteAsync(jobs, prefix, isPrefix: true, (job, due) => dismissed.Contains((job, due)), cancelled);
+        return code;
     }
 
     /// <summary>

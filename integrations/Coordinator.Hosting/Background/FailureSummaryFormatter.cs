@@ -5,6 +5,7 @@ using Coordinator.Client;
 using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Hosting;
 
@@ -13,6 +14,7 @@ internal static class FailureSummaryFormatter
 {
     private const int MaxWrappers = 3;
     private const string Arrow = " ---> ";
+    private const string TruncationMark = "...";
 
     /// <summary>Returns the exception chain and the trace ID. Outer messages are shortened first.</summary>
     public static string Of(Exception fault, IServiceScopeFactory scopes, Activity? span = null)
@@ -21,13 +23,15 @@ internal static class FailureSummaryFormatter
         Exception? block = FormerHolderErrorMarker.Find(fault);
         Exception cause = block ?? fault;
         List<Exception> wrappers = [];
+        bool isChainCut = false;
         for (; block is null && cause.InnerException is { } inner; cause = inner)
         {
-            if (wrappers.Count < MaxWrappers)
+            isChainCut = wrappers.Count == MaxWrappers;
+            if (!isChainCut)
                 wrappers.Add(cause);
         }
         string trace = span is { IdFormat: ActivityIdFormat.W3C } ? $" (trace {span.TraceId})" : "";
-        string root = $"{cause.GetType().Name}: {Redact(cause.Message, scopes)}";
+        string root = $"{(isChainCut ? TruncationMark + Arrow : "")}{cause.GetType().Name}: {Redact(cause.Message, scopes)}";
         int maxBytes = JobRules.MessageBytesMax - trace.Length;
         int spare = maxBytes - Encoding.UTF8.GetByteCount(root) - wrappers.Sum(wrapper => wrapper.GetType().Name.Length + Arrow.Length);
         IEnumerable<string> outer = wrappers
@@ -46,7 +50,8 @@ internal static class FailureSummaryFormatter
         try
         {
             using IServiceScope scope = scopes.CreateScope();
-            return SecretRedactor.Redact(message, SecretRedactor.SecretsOf(scope.ServiceProvider.GetService<IConfiguration>()));
+            ILogger? log = scope.ServiceProvider.GetService<ILoggerFactory>()?.CreateLogger(LeaderServiceLog.Category);
+            return SecretRedactor.Redact(message, SecretRedactor.SecretsOf(scope.ServiceProvider.GetService<IConfiguration>(), log));
         }
         // The work has outlived its host, so only the secrets that were read from the cluster are known.
         catch (ObjectDisposedException)
@@ -55,17 +60,21 @@ internal static class FailureSummaryFormatter
         }
     }
 
-    /// <summary>Replaces control characters and truncates a message to a size in UTF-8.</summary>
+    /// <summary>Replaces control characters, truncates a message to a size in UTF-8, and marks the cut.</summary>
     public static string Shorten(string text, int maxBytes = JobRules.MessageBytesMax)
     {
         StringBuilder kept = new();
+        int lengthBeforeMark = 0;
         foreach (Rune rune in text.EnumerateRunes())
         {
             Rune shown = Rune.IsControl(rune) || rune == Rune.ReplacementChar ? new Rune(' ') : rune;
             maxBytes -= shown.Utf8SequenceLength;
             if (maxBytes < 0)
-                break;
+                return kept.ToString(0, lengthBeforeMark) + TruncationMark;
+
             kept.Append(shown);
+            if (maxBytes >= TruncationMark.Length)
+                lengthBeforeMark = kept.Length;
         }
         return kept.ToString();
     }

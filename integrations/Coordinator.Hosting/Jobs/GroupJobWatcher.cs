@@ -74,6 +74,7 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
     {
         await Task.Yield();
         ExponentialBackoff pause = new(MinPause, MaxPause);
+        string? failure = null;
         while (IsPresent(session))
         {
             try
@@ -81,6 +82,7 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
                 await foreach (StreamItem.Jobs page in jobs.ObserveAsync(group, session, stopping))
                 {
                     pause.Reset();
+                    failure = null;
                     if (!IsPresent(session))
                         return;
                     Report(page);
@@ -98,7 +100,9 @@ internal sealed class GroupJobWatcher(CoordinatorJobs jobs, int group, TimeProvi
             // Retry after any exception, because no job runs without this watch.
             catch (Exception e)
             {
-                JobLog.NotFollowed(log, LogLevel.Warning, group, e.Message);
+                bool isRepeated = failure is not null && (JobOutageLogger.IsOutage(e) || e.Message == failure);
+                JobLog.NotFollowed(log, isRepeated ? LogLevel.Debug : LogLevel.Warning, group, e.Message);
+                failure = e.Message;
                 await Task.Delay(pause.NextDelayAfter(e), time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }

@@ -20,7 +20,9 @@ internal sealed class JobExecution(
     private readonly CancellationTokenSource _stop = new();
     private readonly long _began = time.GetTimestamp();
     private readonly TaskCompletionSource _stopsInOutage = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Lock _gate = new();
     private volatile StopReason _reason;
+    private bool _isDisposed;
 
     /// <summary>The job's options when the run started. A reload affects only later runs.</summary>
     private ScheduledJobOptions Options { get; } = state.Options;
@@ -91,23 +93,29 @@ internal sealed class JobExecution(
     public void LogOutlastsHost() =>
         JobLog.OutlastsHost(log, _run.Name, _run.ScheduledFor, $"The run will count as lost when its session expires. {AfterLoss}");
 
-    public void Dispose() => _stop.Dispose();
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _isDisposed = true;
+            _stop.Dispose();
+        }
+    }
 
     private void Stop(StopReason reason)
     {
-        if (_reason == StopReason.None)
-            _reason = reason;
-        try
+        lock (_gate)
         {
+            // The client's session also ends in a clean shutdown, after the run has ended.
+            if (_isDisposed)
+                return;
+            if (_reason == StopReason.None)
+                _reason = reason;
+
             // Do not wait for the job's cancellation callbacks.
             _ = _stop.CancelAsync().ContinueWith(
                 reported => JobLog.FailedToStop(log, FailureSummaryFormatter.Redact(reported.Exception!, scopes), _run.Name, _run.ScheduledFor),
                 CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
-        }
-        catch (ObjectDisposedException)
-        {
-            // The run has already ended.
-            return;
         }
     }
 
@@ -238,8 +246,9 @@ internal sealed class JobExecution(
 
     private void OnNextRunDue()
     {
-        bool stops = Options.OnOverlap == Overlap.Stop;
-        bool isLeftOut = Options is { OnOverlap: Overlap.Skip, OnMissedRuns: not MissedRuns.RunAll };
+        // A rerun is not an overlap, so the next run waits for it.
+        bool stops = !start.IsRerun && Options.OnOverlap == Overlap.Stop;
+        bool isLeftOut = !start.IsRerun && Options is { OnOverlap: Overlap.Skip, OnMissedRuns: not MissedRuns.RunAll };
         JobLog.Overlaps(log, _run.Name, state.Schedule.InZone(time.GetUtcNow()), _run.ScheduledFor,
             stops ? "the current run is being canceled." : isLeftOut ? "the next run is skipped." : "the next run starts when the current run ends.");
         if (stops)

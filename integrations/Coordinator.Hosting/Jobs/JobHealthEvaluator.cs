@@ -42,15 +42,21 @@ internal static class JobHealthEvaluator
     /// Returns the run that failed and will not be retried. A failure before the job was last resumed is ignored,
     /// because the operator then already knows about it.
     /// </summary>
-    private static JobRunInfo? FindFailed(JobInfo job) =>
-        job is { Run: null, Pending: null, Runs: [{ Outcome: not RunOutcome.Succeeded } last, ..] } && (last.Rerun || last.DueUnixMs >= job.DueAfterUnixMs)
-            ? last
-            : job.Unrepaired;
+    private static JobRunInfo? FindFailed(JobInfo job)
+    {
+        if (job is not { Run: null, Pending: null, FailureCleared: false, Runs: [{ Outcome: not RunOutcome.Succeeded } last, ..] })
+            return job.Unrepaired;
+
+        // The last retry of a requested run can follow a later request, which has a later due time.
+        bool isOfManualJob = job is { Schedule: JobSchedule.Manual, ResumedUnixMs: > 0 } && last.DueUnixMs > job.ResumedUnixMs;
+        return last.Rerun || isOfManualJob || last.DueUnixMs >= job.DueAfterUnixMs ? last : job.Unrepaired;
+    }
 
     private static string Describe(JobRunInfo run) => run.Outcome switch
     {
         RunOutcome.Failed => $"failed ({run.Message})",
         RunOutcome.Stopped => $"was stopped ({run.Message})",
+        RunOutcome.HandedOver => $"was interrupted on instance {run.Instance}",
         _ => $"was lost on instance {run.Instance}",
     };
 }

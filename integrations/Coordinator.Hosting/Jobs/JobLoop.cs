@@ -1,6 +1,5 @@
 using Coordinator.Client;
 using Coordinator.Client.Connection;
-using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 using Coordinator.Hosting.Planning;
 using Microsoft.Extensions.Logging;
@@ -15,7 +14,7 @@ namespace Coordinator.Hosting;
 /// <param name="execute">Executes a granted run. The returned task completes when the run has ended.</param>
 internal sealed class JobLoop(
     LocalJobState state, CoordinatorClient client, JobRegistrar followers, JobRunSession session, FairConcurrencyLimiter runs,
-    Func<GrantedJobRun, Task> execute, TimeProvider time, ILogger log)
+    JobOutageLogger outages, Func<GrantedJobRun, Task> execute, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(15);
@@ -61,9 +60,7 @@ internal sealed class JobLoop(
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException)
             {
-                // A long outage logs one warning, not one per attempt.
-                JobLog.NotReached(log, e.Message == state.Failure ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
-                state.Failure = e.Message;
+                outages.NoteFailure(state, e, log);
                 await Task.Delay(_pause.NextDelayAfter(e), time, stopping);
             }
         }
@@ -83,14 +80,14 @@ internal sealed class JobLoop(
             _hasLoggedRegistered = true;
             JobLog.StaysRegistered(log, state.Name);
         }
-        state.Failure = null;
+        outages.NoteRecovery(state);
         return isUnregistered;
     }
 
     private async Task RegisterAsync(CancellationToken stopping)
     {
         await followers.FollowAsync(client.Jobs, state, stopping);
-        state.Failure = null;
+        outages.NoteRecovery(state);
         // The registration can already be out of date, for example if it used a session that was just being replaced.
         // Wait before registering again.
         if (state.IsEnabled && !followers.IsFollowing(state))
@@ -106,12 +103,15 @@ internal sealed class JobLoop(
         if (info is null || step.Due is null)
         {
             await ReportDueTimesAsync(withdrawn: stopping, stopping);
-            state.Failure = null;
+            outages.NoteRecovery(state);
             await JobDueTimeWaiter.UntilAsync(step.At, changed, time, stopping);
             return;
         }
         if (!await IsOwnTurnAsync(info, changed, stopping))
             return;
+        // The reason for a skipped time depends on the latest run, which the waiting run is about to replace.
+        if (step.Waiting is not null)
+            await ReportDueTimesAsync(withdrawn: stopping, stopping);
         // The slot is taken before the run is requested, so that an instance at its limit leaves the run to the others.
         IDisposable? slot = await WaitForSlotAsync(step, stopping);
         try
@@ -197,7 +197,7 @@ internal sealed class JobLoop(
         {
             return false;
         }
-        catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && ErrorCodeClassifier.IsTransient(rejected.Code)))
+        catch (Exception e) when (JobOutageLogger.IsOutage(e))
         {
             JobLog.NotReached(log, LogLevel.Debug, state.Name, e.Message);
             await slot.WaitAsync(_pause.NextDelayAfter(e), time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -278,7 +278,7 @@ internal sealed class JobLoop(
         }
         LogSkipped(start.Report.Skipped);
         _hasLoggedOccupied = false;
-        state.Failure = null;
+        outages.NoteRecovery(state);
         if (stopping.IsCancellationRequested || !state.IsEnabled)
         {
             // Release the run as unused, so that another instance starts it normally.
@@ -290,7 +290,8 @@ internal sealed class JobLoop(
         state.Started(step, run.FencingToken, now);
         // Measure the start delay only for the first attempt. A later attempt or a rerun was not waiting at the run's
         // due time, so its delay would be misleading.
-        return new GrantedJobRun(run, failures, step is { Attempt: 1, Waiting: not { IsRerun: true } } ? now - due : TimeSpan.Zero, start.AgainIfLost);
+        bool isRerun = step.Waiting is { IsRerun: true };
+        return new GrantedJobRun(run, failures, step.Attempt == 1 && !isRerun ? now - due : TimeSpan.Zero, start.AgainIfLost, isRerun);
     }
 
     /// <summary>Confirms skipped times with the cluster, because the watch might not have shown a run yet.</summary>

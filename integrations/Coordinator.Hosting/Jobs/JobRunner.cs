@@ -26,6 +26,7 @@ internal sealed class JobRunner(
     private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly List<JobOptionsApplier> _settings = [];
     private readonly JobRunSessionPool _sessions = new();
+    private readonly ConcurrentDictionary<CoordinatorClient, JobOutageLogger> _outages = new();
     private readonly Lock _gate = new();
     private long _stoppingSince;
     private ITimer? _cancelRuns;
@@ -167,7 +168,7 @@ internal sealed class JobRunner(
         ILogger jobLog = state.Partition?.Log ?? log;
         CoordinatorClient client = services.GetCoordinatorClient(state.Options.ClientKey);
         JobLoop loop = new(
-            state, client, followers, new JobRunSession(state, client, _sessions), work.Runs,
+            state, client, followers, new JobRunSession(state, client, _sessions), work.Runs, _outages.GetOrAdd(client, _ => new JobOutageLogger()),
             start => ExecuteAsync(new JobExecution(state, start, job.Create, Scopes, time, jobLog)), time, jobLog)
         {
             TryRetire = tryRetire,

@@ -497,9 +497,22 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
             IsRunning = info.Run is not null,
             Queued = [TimeOf(info.QueuedDueUnixMs), TimeOf(_queued.Last)],
             FreeSince = _lastEnd?.At,
+            SettledBeforeRerun = FindSettledBeforeRerun(info),
             LostRun = Options.SessionTtl is not null && _lastLost is { } lost ? (TimeOf(lost.StartedUnixMs), EndOf(lost)) : null,
             Waiting = info.Pending is null ? [] : [.. info.AlsoPending.Prepend(info.Pending).Select(pending => AttemptOf(pending, reportedAt))],
         };
+    }
+
+    /// <summary>
+    /// The record is more exact than the start of the rerun, because a run can become due while the rerun is being
+    /// requested. Below feature level 13, the cluster has no record.
+    /// </summary>
+    private DateTimeOffset? FindSettledBeforeRerun(JobInfo info)
+    {
+        if (info.Runs is not [{ Rerun: true } rerun, ..] || _lastEnd?.At is not { } ended)
+            return null;
+        DateTimeOffset started = Earlier(TimeOf(rerun.StartedUnixMs), ended);
+        return info.AccountedUnixMs > 0 ? Earlier(TimeOf(info.AccountedUnixMs), started) : started;
     }
 
     private SchedulePeriod? PeriodOf(EarlierSchedule earlier) => StoredScheduleParser.Read(earlier.Schedule, Name) is { } known

@@ -10,7 +10,7 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal static partial class StackTraceFormatter
 {
-    private const int MaxExceptions = 4;
+    private const int MaxExceptions = 6;
     private const int MaxHeaderBytes = 500;
     private const int MaxFrameBytes = 240;
     private const int OmissionBytes = 40;
@@ -22,26 +22,49 @@ internal static partial class StackTraceFormatter
         "at System.RuntimeMethodHandle.InvokeMethod(",
     ];
 
-    /// <summary>Returns the exception's type, and the exception chain with its frames, outermost first.</summary>
+    /// <summary>Returns the exception's type, and all its exceptions with their frames, outermost first.</summary>
     /// <param name="redact">Removes secrets. It runs before any truncation, which could split a secret.</param>
     public static (string Type, string StackTrace) Of(Exception fault, Func<string, string> redact)
     {
-        List<Exception> chain = [];
-        for (Exception? link = fault; link is not null; link = link.InnerException)
-        {
-            if (chain.Count < MaxExceptions - 1 || link.InnerException is null)
-                chain.Add(link);
-        }
+        List<Exception> all = Flatten(fault);
+        // The last exception is always shown, because it is the root cause of a chain.
+        List<Exception> shown = all.Count <= MaxExceptions ? all : [.. all[..(MaxExceptions - 1)], all[^1]];
+        int omitted = all.Count - shown.Count;
+
         List<string> lines = [];
-        for (int i = 0; i < chain.Count; i++)
+        for (int i = 0; i < shown.Count; i++)
         {
+            if (omitted > 0 && i == shown.Count - 1)
+                lines.Add($" ---> ... {omitted} of {all.Count} exceptions omitted");
+
             // An exception leaves the unused part of its share to the inner exceptions.
-            int share = (JobRules.MaxStackTraceBytes - lines.Sum(SizeOf)) / (chain.Count - i);
-            string header = FailureSummaryFormatter.Shorten($"{(i > 0 ? " ---> " : "")}{chain[i].GetType()}: {redact(chain[i].Message)}", MaxHeaderBytes);
+            int share = (JobRules.MaxStackTraceBytes - OmissionBytes - lines.Sum(SizeOf)) / (shown.Count - i);
+            string header = FailureSummaryFormatter.Shorten($"{(i > 0 ? " ---> " : "")}{shown[i].GetType()}: {redact(shown[i].Message)}", MaxHeaderBytes);
             lines.Add(header);
-            lines.AddRange(Fit(FramesOf(redact(chain[i].StackTrace ?? "")), share - SizeOf(header)));
+            lines.AddRange(Fit(FramesOf(redact(shown[i].StackTrace ?? "")), share - SizeOf(header)));
         }
         return (FailureSummaryFormatter.Shorten(fault.GetType().ToString()), string.Join('\n', lines));
+    }
+
+    /// <summary>Lists an exception and its inner exceptions depth first, including all those of an aggregate.</summary>
+    private static List<Exception> Flatten(Exception fault)
+    {
+        List<Exception> all = [];
+        Stack<Exception> pending = new([fault]);
+        while (pending.TryPop(out Exception? next))
+        {
+            all.Add(next);
+            if (next is AggregateException aggregate)
+            {
+                foreach (Exception part in aggregate.InnerExceptions.Reverse())
+                    pending.Push(part);
+            }
+            else if (next.InnerException is { } inner)
+            {
+                pending.Push(inner);
+            }
+        }
+        return all;
     }
 
     /// <summary>Returns the frames without directories, and without the frames of the job runner itself.</summary>

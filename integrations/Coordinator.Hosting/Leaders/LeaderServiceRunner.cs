@@ -95,7 +95,7 @@ internal sealed class LeaderServiceRunner<TService>(
     /// still have to be notified.
     /// </summary>
     private void Report(CancellationTokenSource stopping) => stopping.CancelAsync().ContinueWith(
-        reported => LeaderServiceLog.FailedToEnd(log, reported.Exception!, state.Name),
+        reported => LeaderServiceLog.FailedToEnd(log, FailureSummaryFormatter.Redact(reported.Exception!, Scopes), state.Name),
         CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
 
     private async Task<(bool IsDone, Exception? Fault)> LeadAsync(HoldingHandle leadership, CancellationToken disabled, CancellationToken stopping)

@@ -46,6 +46,9 @@ internal sealed class JobModel(string name)
     /// </summary>
     public JobRunModel? Waiting { get; set; }
 
+    /// <summary>The due times of canceled runs, which must not start as scheduled runs.</summary>
+    public HashSet<long> Canceled { get; } = [];
+
     /// <summary>The unsuccessful runs that are neither repaired nor dismissed, oldest first.</summary>
     public List<JobRunModel> Failures { get; } = [];
 }

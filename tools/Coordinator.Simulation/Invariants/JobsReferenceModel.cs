@@ -123,6 +123,8 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
     {
         if (change.Change is JobChange.StopRun or JobChange.DismissFailure && Level < FeatureLevels.JobFailures)
             return ErrorCode.InvalidRequest;
+        if (change.Change == JobChange.CancelWaiting && Level < FeatureLevels.JobCancellation)
+            return ErrorCode.InvalidRequest;
         if (!_jobs.TryGetValue(change.Name, out JobModel? job))
             return ErrorCode.JobNotFound;
         AlignWithClock(job, change.AsOfUnixMs, dueMs: 0);
@@ -134,6 +136,13 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
             RequestStop(job, change.Token);
         if (change.Change == JobChange.DismissFailure)
             job.Failures.RemoveAll(failed => failed.DueMs == change.DueUnixMs);
+        if (change.Change == JobChange.CancelWaiting && job.Waiting is { } waiting && (change.DueUnixMs == 0 || change.DueUnixMs == waiting.DueMs))
+        {
+            job.Canceled.RemoveWhere(dueMs => dueMs <= job.LastDueMs);
+            if (waiting.DueMs > job.LastDueMs)
+                job.Canceled.Add(waiting.DueMs);
+            job.Waiting = null;
+        }
         if (change.Change == JobChange.RunNow)
         {
             job.Waiting = job.Waiting is { IsAskedFor: true } asked
@@ -167,6 +176,12 @@ internal sealed class JobsReferenceModel(Func<string, long, bool> isHeld)
             : start.DueUnixMs <= job.LastDueMs ? ErrorCode.RunAlreadyStarted
             : start.DueUnixMs > start.AsOfUnixMs ? ErrorCode.RunNotDue
             : ErrorCode.Ok;
+        if (expected == ErrorCode.Ok && waiting is null && job.Canceled.Contains(start.DueUnixMs))
+        {
+            job.Started.Add(start.DueUnixMs);
+            AlignWithClock(job, start.AsOfUnixMs, dueMs: 0);
+            return ErrorCode.RunAlreadyStarted;
+        }
         if (result.Outcome != Outcome.Granted)
             return expected;
         // Two runs must not overlap. Any other forbidden start is detected by comparing the result.

@@ -94,6 +94,15 @@ internal sealed class DueTimeLedger
         AdvanceTo(start.DueUnixMs);
     }
 
+    /// <summary>Accounts for a start that was rejected because a user had canceled its run.</summary>
+    public void Canceled(StartRun start)
+    {
+        bool isRecorded = LatestMs == 0 || start.DueUnixMs <= AccountedMs;
+        Started(start);
+        if (!isRecorded)
+            Add(new SkippedRange(start.DueUnixMs, start.DueUnixMs, Count: 1, SkipReason.Canceled));
+    }
+
     /// <summary>
     /// Records that a waiting run is dropped, if it is a first attempt whose grant never reached an instance. Any other
     /// scheduled run already appears among the past runs.

@@ -13,6 +13,8 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed class Job(long id, string name) : ExpiringItem(id)
 {
+    private const string ManualSchedule = "@manual";
+
     private string _schedule = "";
 
     public string Name { get; } = name;
@@ -24,6 +26,9 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     }
 
     public ulong ScheduleHash { get; private set; }
+
+    /// <summary>Whether the job runs only on request. This is the only schedule that the group recognizes.</summary>
+    public bool IsManual => Schedule == ManualSchedule;
 
     /// <summary>The index of the entry that set the current schedule.</summary>
     public long Version { get; set; }
@@ -103,6 +108,11 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
 
     /// <summary>All waiting runs, with those that a user requested first. Each has a different due time.</summary>
     public IEnumerable<WaitingJobRun> AllWaiting => Waiting is null ? Requested : Requested.Append(Waiting);
+
+    /// <summary>The due times of canceled runs that an instance could otherwise still start, oldest first.</summary>
+    public List<long> Canceled { get; } = [];
+
+    public DroppedJobFailures DroppedFailures { get; set; }
 
     /// <summary>The past runs, oldest first.</summary>
     public List<CompletedJobRun> Past { get; } = [];

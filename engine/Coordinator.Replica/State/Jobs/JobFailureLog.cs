@@ -42,14 +42,21 @@ internal sealed class JobFailureLog : ILargeStateSection
     public JobFailure? Find(string job, long dueMs) => Of(job).FirstOrDefault(failure => failure.DueMs == dueMs);
 
     /// <summary>Records a failure, which replaces the failure of an earlier attempt for the same due time.</summary>
-    public void Add(string job, CompletedJobRun past, long nowUs, string exceptionType, string stackTrace)
+    /// <returns>The job of each failure that was dropped to make room.</returns>
+    public IReadOnlyList<string> Add(string job, CompletedJobRun past, long nowUs, string exceptionType, string stackTrace)
     {
+        List<string> dropped = [];
         Resolve(job, past.Run.Due.DueMs);
         if (Of(job) is { Count: JobRules.RetainedFailures } full)
+        {
             Remove(full[0]);
+            dropped.Add(job);
+        }
+
         Restore(new JobFailure(NextNumber++, job, past, nowUs, exceptionType, stackTrace));
         while (Bytes > MaxBytes)
-            Shrink(_bySize.Max!.Failures);
+            Shrink(_bySize.Max!.Failures, dropped);
+        return dropped;
     }
 
     /// <summary>Removes the failure for a due time, and returns whether it existed.</summary>
@@ -67,10 +74,13 @@ internal sealed class JobFailureLog : ILargeStateSection
             Remove(newest);
     }
 
-    public void Expire(long nowUs)
+    /// <summary>Removes the oldest failure if its retention period has ended, and returns that failure.</summary>
+    public JobFailure? TakeExpired(long nowUs)
     {
-        while (_byNumber.Min is { } oldest && nowUs - oldest.RecordedUs > RetentionUs)
-            Remove(oldest);
+        if (_byNumber.Min is not { } oldest || nowUs - oldest.RecordedUs <= RetentionUs)
+            return null;
+        Remove(oldest);
+        return oldest;
     }
 
     public void CopyFrom(JobFailureLog other)
@@ -101,12 +111,14 @@ internal sealed class JobFailureLog : ILargeStateSection
     /// Frees space in the order of least harm: the stack traces of a job's older failures, those failures themselves,
     /// the stack trace of its newest failure, and finally that failure.
     /// </summary>
-    private void Shrink(List<JobFailure> failures)
+    private void Shrink(List<JobFailure> failures, List<string> dropped)
     {
         JobFailure victim = failures.SkipLast(1).FirstOrDefault(failure => failure.StackTrace.Length > 0) ?? failures[0];
         Remove(victim);
         if (victim.StackTrace.Length > 0)
             Restore(victim with { StackTrace = "" });
+        else
+            dropped.Add(victim.Job);
     }
 
     private void Remove(JobFailure failure)

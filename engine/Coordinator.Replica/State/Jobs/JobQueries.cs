@@ -88,7 +88,7 @@ internal static class JobQueries
                 page.JobsLost.Add(changed[i].Name);
                 continue;
             }
-            JobInfo info = Describe(job, nowUs, runs: 1);
+            JobInfo info = Describe(state.Jobs, job, nowUs, runs: 1);
             bytes += info.CalculateSize();
             page.Jobs.Add(info);
         }
@@ -114,8 +114,10 @@ internal static class JobQueries
 
     private static JobInfo DescribeForUser(CoordinationState state, Job job, long nowUs, int runs)
     {
-        JobInfo info = Describe(job, nowUs, runs);
+        JobInfo info = Describe(state.Jobs, job, nowUs, runs);
         info.UnresolvedFailures = state.Jobs.Failures.Of(job.Name).Count;
+        info.DroppedFailures = job.DroppedFailures.CountAt(nowUs);
+        info.Cancelable = state.FeatureLevel >= FeatureLevels.JobCancellation;
         info.Run?.StopRequested = job.IsStopRequested;
         info.Instances.Add(job.Followers.Values.Take(MaxInstances).Select(follower => follower.Session.Metadata));
         info.Skipped.Add(Enumerable.Reverse(job.Ledger.Skipped).Take(runs).Select(range =>
@@ -126,7 +128,7 @@ internal static class JobQueries
         return info;
     }
 
-    private static JobInfo Describe(Job job, long nowUs, int runs)
+    private static JobInfo Describe(JobTable jobs, Job job, long nowUs, int runs)
     {
         var info = new JobInfo
         {
@@ -148,7 +150,8 @@ internal static class JobQueries
             AccountedUnixMs = job.Ledger.AccountedMs,
             QueuedDueUnixMs = job.Ledger.QueuedMs,
             ResumedUnixMs = job.Ledger.AccountedMs == 0 ? 0 : job.SkippedToMs,
-            Unrepaired = job.FindUnrepaired() is { } unrepaired ? Describe(unrepaired, nowUs) : null,
+            Unrepaired = jobs.FindUnrepaired(job) is { } unrepaired ? Describe(unrepaired, nowUs) : null,
+            FailureCleared = job.Past is [.., var latest] && jobs.IsCleared(job, latest),
         };
         for (int i = job.Past.Count - 1; i >= 0 && info.Runs.Count < runs; i--)
             info.Runs.Add(Describe(job.Past[i], nowUs));
@@ -165,6 +168,7 @@ internal static class JobQueries
         ExceptionType = failure.ExceptionType,
         StackTrace = failure.StackTrace,
         Retrying = job.Run?.Due.DueMs == failure.DueMs || job.FindWaiting(failure.DueMs) is not null,
+        DroppedFailures = job.DroppedFailures.CountAt(nowUs),
     };
 
     private static PendingRun Describe(WaitingJobRun waiting, long nowUs) => new()

@@ -18,13 +18,16 @@ internal static class JobRestorer
     public static void Copy(CoordinationState saved, JobTable jobs, long heldBackUntilUs, long? lostUntilMs)
     {
         jobs.Failures.CopyFrom(saved.Jobs.Failures);
+        List<string> dropped = [];
         foreach (Job before in saved.Jobs.ByName.All())
         {
             Job job = Of(before, saved.FeatureLevel, heldBackUntilUs, lostUntilMs);
             jobs.Restore(job);
             if (before.Run is not null && saved.FeatureLevel >= FeatureLevels.JobFailures)
-                jobs.Failures.Add(job.Name, job.Past[^1], saved.LogTimeUs, exceptionType: "", stackTrace: "");
+                dropped.AddRange(jobs.Failures.Add(job.Name, job.Past[^1], saved.LogTimeUs, exceptionType: "", stackTrace: ""));
         }
+        if (saved.FeatureLevel >= FeatureLevels.JobFailureTracking)
+            jobs.CountDropped(dropped, saved.LogTimeUs);
     }
 
     private static Job Of(Job before, int level, long heldBackUntilUs, long? lostUntilMs)
@@ -41,11 +44,13 @@ internal static class JobRestorer
             LastSuccessUs = before.LastSuccessUs,
             LastUsedUs = before.LastUsedUs,
             ChangedIndex = before.ChangedIndex,
+            DroppedFailures = before.DroppedFailures,
             DueUs = EntryApplyContext.After(heldBackUntilUs, JobTable.ReturnUs),
         };
         foreach (TimeRange started in before.Started.Ranges)
             job.Started.Add(started);
         job.Replaced.AddRange(before.Replaced);
+        job.Canceled.AddRange(before.Canceled);
         job.Past.AddRange(before.Past);
         if (before.Run is { } run)
             JobTable.AddPast(job, new CompletedJobRun(run, Math.Max(run.StartedUs, before.LastUsedUs), EndedMs: 0, RunOutcome.Lost, ""));

@@ -36,7 +36,9 @@ internal sealed partial class JobTable
             case JobChange.StopRun:
                 return StoredCommandResult.Done(job.Run is { } run && (change.Token == 0 || change.Token == run.Token) ? run.Token : 0);
             case JobChange.DismissFailure:
-                return StoredCommandResult.Done(Failures.Resolve(job.Name, change.DueUnixMs) ? 1 : 0);
+                return StoredCommandResult.Done(Dismiss(job, change.DueUnixMs, context) ? 1 : 0);
+            case JobChange.CancelWaiting:
+                return StoredCommandResult.Done(CancelWaiting(job, change.DueUnixMs, context));
             case JobChange.Pause:
                 job.IsPaused = true;
                 break;
@@ -79,6 +81,8 @@ internal sealed partial class JobTable
         // The sender has not seen the latest change of the ledger, and plans again when that change arrives.
         if (rejection == ErrorCode.Ok && start.Report is { } report && start.DueUnixMs > job.Ledger.AccountedMs && job.Ledger.IsStale(report))
             return ErrorCode.RunAlreadyStarted;
+        if (rejection == ErrorCode.Ok && waiting is null && job.Canceled.Contains(start.DueUnixMs))
+            return RejectCanceled(job, start, context);
         if (rejection != ErrorCode.Ok || !(waiting?.IsUnknown ?? start.DueUnixMs <= job.UnknownUntilMs))
             return rejection;
         JobRunAttempt run = Take(job, start, context);
@@ -207,10 +211,26 @@ internal sealed partial class JobTable
         job.AddWaiting(new WaitingJobRun(next, EntryApplyContext.After(nowUs, afterUs)));
     }
 
-    private void AddFailure(Job job, CompletedJobRun past, RunResult? result, in EntryApplyContext context)
+    private int CancelWaiting(Job job, long dueMs, in EntryApplyContext context)
     {
-        if (context.Level >= FeatureLevels.JobFailures)
-            Failures.Add(job.Name, past, context.LogTimeUs, result?.ExceptionType ?? "", result?.StackTrace ?? "");
+        int canceled = WaitingRunCanceler.Cancel(job, dueMs);
+        if (canceled > 0)
+            NoteChange(job, context);
+        size.Count(job);
+        return canceled;
+    }
+
+    private ErrorCode RejectCanceled(Job job, StartRun start, in EntryApplyContext context)
+    {
+        long accountedMs = job.Ledger.AccountedMs;
+        if (WaitingRunCanceler.TrySkip(job, start))
+        {
+            AddLostRuns(job, start.Report, accountedMs, Math.Min(job.Ledger.AccountedMs, start.DueUnixMs - 1), context);
+            AlignWithClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
+            NoteChange(job, context);
+            size.Count(job);
+        }
+        return ErrorCode.RunAlreadyStarted;
     }
 
     /// <summary>

@@ -3,10 +3,11 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The group's scheduled jobs by name, with their schedules and the sessions that have registered them. Another part of
-/// this class manages the runs.
+/// The group's scheduled jobs by name, with their schedules and the sessions that have registered them. Other parts of
+/// this class manage the runs and their failures.
 /// </summary>
-internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quotas, StateSizeEstimator size)
+/// <param name="level">Returns the group's current feature level.</param>
+internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quotas, StateSizeEstimator size, Func<int> level)
 {
     public const int MaxJobs = 10_000;
 

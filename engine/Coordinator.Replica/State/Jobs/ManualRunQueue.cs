@@ -52,6 +52,9 @@ internal static class ManualRunQueue
             return ErrorCode.TooManyWaiters;
         CompletedJobRun? last = job.Past.FindLast(past => past.Run.Due.DueMs == dueMs) ?? failures.Find(job.Name, dueMs)?.Past;
         int attempt = waiting?.Due.Attempt ?? (last?.Run.Due.Attempt ?? 0) + 1;
+        // The rerun can be canceled, and a scheduled run that never reached an instance would then leave no record.
+        if (context.Level >= FeatureLevels.JobCancellation)
+            job.Ledger.Dropped(waiting, SkipReason.Missed);
         Replace(job, new JobRunAttempt(dueMs, attempt, JobRunKind.Rerun), context.LogTimeUs);
         return ErrorCode.Ok;
     }

@@ -18,7 +18,7 @@ internal static class OverdueJobFinder
     {
         int late = 0;
         foreach (Job job in jobs.ByName.All())
-            late += IsLate(job, unixMs) ? 1 : 0;
+            late += IsLate(jobs, job, unixMs) ? 1 : 0;
         return late;
     }
 
@@ -26,14 +26,20 @@ internal static class OverdueJobFinder
     /// Returns the run that makes a job count as failed, or <see langword="null"/>. Unlike <see cref="IsLate"/>, this
     /// includes a failure that a retry might still repair.
     /// </summary>
-    public static CompletedJobRun? FindFailure(Job job) => job.IsPaused ? null
-        : job.FindUnrepaired() ?? (job.Past is [.., { Outcome: RunOutcome.Failed or RunOutcome.Lost } last] && IsMissed(job, last) ? last : null);
+    public static CompletedJobRun? FindFailure(JobTable jobs, Job job)
+    {
+        if (job.IsPaused)
+            return null;
+        if (jobs.FindUnrepaired(job) is { } unrepaired)
+            return unrepaired;
+        return job.Past is [.., { Outcome: RunOutcome.Failed or RunOutcome.Lost } last] && IsMissed(jobs, job, last) ? last : null;
+    }
 
-    public static bool IsLate(Job job, long unixMs)
+    public static bool IsLate(JobTable jobs, Job job, long unixMs)
     {
         if (job.IsPaused || (job.Followers.Count == 0 && !job.IsOnce))
             return false;
-        if (job.FindUnrepaired() is not null)
+        if (jobs.FindUnrepaired(job) is not null)
             return true;
         CompletedJobRun? last = job.Past.Count > 0 ? job.Past[^1] : null;
         bool isNextOver = job.NextDueMs > Math.Max(job.DueAfterMs, last?.EndedMs ?? 0) && IsOver(job.NextDueMs, unixMs);
@@ -41,21 +47,21 @@ internal static class OverdueJobFinder
         {
             if (isNextOver || job.AllWaiting.Any(waiting => IsOver(StartOf(waiting, last), unixMs)))
                 return true;
-            if (!job.AllWaiting.Any() && last is not null && IsMissed(job, last))
+            if (!job.AllWaiting.Any() && last is not null && IsMissed(jobs, job, last))
                 return true;
         }
-        return HaveTwoFailed(job, isNextOver);
+        return HaveTwoFailed(jobs, job, isNextOver);
     }
 
     /// <summary>
     /// Returns whether neither of the last two due times had a successful run. A run in progress does not count as
     /// successful.
     /// </summary>
-    private static bool HaveTwoFailed(Job job, bool isNextOver)
+    private static bool HaveTwoFailed(JobTable jobs, Job job, bool isNextOver)
     {
         long dueMs = job.Run?.Due.DueMs ?? 0;
         int failed = (isNextOver ? 1 : 0) + (job.Run is null ? 0 : 1);
-        for (int i = job.Past.Count - 1; i >= 0 && failed < 2 && IsMissed(job, job.Past[i]); i--)
+        for (int i = job.Past.Count - 1; i >= 0 && failed < 2 && IsMissed(jobs, job, job.Past[i]); i--)
         {
             failed += job.Past[i].Run.Due.DueMs == dueMs ? 0 : 1;
             dueMs = job.Past[i].Run.Due.DueMs;
@@ -67,7 +73,8 @@ internal static class OverdueJobFinder
     /// Returns whether a past run counts as a failure. Runs that were due before the job was last resumed do not count,
     /// because the operator already knows about them.
     /// </summary>
-    private static bool IsMissed(Job job, CompletedJobRun past) => past.Outcome != RunOutcome.Succeeded && past.Run.Due.DueMs > job.SkippedToMs;
+    private static bool IsMissed(JobTable jobs, Job job, CompletedJobRun past) =>
+        past.Outcome != RunOutcome.Succeeded && past.Run.Due.DueMs > job.SkippedToMs && !jobs.IsCleared(job, past);
 
     /// <summary>
     /// Estimates a waiting run's start in Unix time. The estimate is approximate, because log time may have paused.

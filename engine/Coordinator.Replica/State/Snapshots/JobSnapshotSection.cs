@@ -24,6 +24,10 @@ internal static class JobSnapshotSection
                 Write(job.Ledger, writer);
             if (state.FeatureLevel >= FeatureLevels.JobFailures && job.Run is not null)
                 writer.Flag(job.IsStopRequested);
+            if (state.FeatureLevel >= FeatureLevels.JobCancellation)
+                WriteCanceled(job, writer);
+            if (state.FeatureLevel >= FeatureLevels.JobFailureTracking)
+                Write(job.DroppedFailures, writer);
         }
         List<(long Session, SessionJobEntry Job)> lost = [];
         foreach (Session session in state.Sessions.ById.All())
@@ -54,6 +58,10 @@ internal static class JobSnapshotSection
                 ReadLedger(reader, job.Ledger);
             if (state.FeatureLevel >= FeatureLevels.JobFailures && job.Run is not null)
                 job.IsStopRequested = reader.Flag("whether a user has stopped a run");
+            if (state.FeatureLevel >= FeatureLevels.JobCancellation)
+                ReadCanceled(reader, job);
+            if (state.FeatureLevel >= FeatureLevels.JobFailureTracking)
+                job.DroppedFailures = ReadDroppedFailures(state, reader);
             state.Jobs.Restore(job);
         }
         ReadLost(state, reader);
@@ -136,6 +144,19 @@ internal static class JobSnapshotSection
             writer.Int64(earlier.SinceMs);
             writer.Int64(earlier.UntilMs);
         }
+    }
+
+    private static void WriteCanceled(Job job, SnapshotWriter writer)
+    {
+        writer.Int32(job.Canceled.Count);
+        foreach (long dueMs in job.Canceled)
+            writer.Int64(dueMs);
+    }
+
+    private static void Write(DroppedJobFailures dropped, SnapshotWriter writer)
+    {
+        writer.Int64(dropped.Count);
+        writer.Int64(dropped.LatestUs);
     }
 
     private static void Write(DueTimeLedger ledger, SnapshotWriter writer)
@@ -232,6 +253,17 @@ internal static class JobSnapshotSection
                 ReadTime(reader, "the time at which a schedule was replaced")));
         }
     }
+
+    private static void ReadCanceled(SnapshotReader reader, Job job)
+    {
+        int count = reader.Count("a job's number of canceled runs", WaitingRunCanceler.MaxRemembered);
+        for (int i = 0; i < count; i++)
+            job.Canceled.Add(ReadTime(reader, "a canceled run's due time"));
+    }
+
+    private static DroppedJobFailures ReadDroppedFailures(CoordinationState state, SnapshotReader reader) => new(
+        reader.Int64("a job's number of dropped failures", 0, long.MaxValue - 1),
+        reader.Int64("the time at which a failure was last dropped", 0, state.LogTimeUs));
 
     private static void ReadLedger(SnapshotReader reader, DueTimeLedger ledger)
     {

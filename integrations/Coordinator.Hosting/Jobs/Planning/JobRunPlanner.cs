@@ -23,21 +23,15 @@ internal static class JobRunPlanner
         JobScheduleHistory timeline = TimelineOf(schedule, job);
         DateTimeOffset? due = job.IsPaused ? null : FindDue(timeline, rules, job, now);
         PendingJobAttempt[] waiting = [.. job.Waiting.Where(one => one.IsManual || !job.IsPaused)];
-        // A pending run and a scheduled run can both be due. Normally the run with the later due time starts, and the
-        // cluster drops the other one unless it is a rerun. With MissedRuns.RunAll, the earlier run starts first. The
-        // restart of a lost run also precedes a run that was delayed by that loss.
-        PendingJobAttempt[] preceding =
-        [
-            .. waiting.Where(one => due is null || (rules.OnMissedRuns == MissedRuns.RunAll
-                ? one.Due <= due
-                : one.Due >= due || (one.NotBefore <= now && job.WasDuringLostRun(due.Value)))),
-        ];
-        if (preceding.Where(one => one.NotBefore <= now).MinBy(one => one.Due) is { } first)
-            return new NextJobAction(first.Due, now, first.Attempt, timeline.After(Later(first.Due, now))) { Waiting = first };
-        // The retry delay of a rerun does not hold up the schedule.
+        PendingJobAttempt[] preceding = [.. waiting.Where(one => due is null || Precedes(one, due.Value, rules, job, now))];
         bool isHeldUp = preceding.Any(one => !one.IsRerun);
+        // Reruns use the time in which the schedule waits for a retry.
+        IEnumerable<PendingJobAttempt> reruns = waiting.Where(one => isHeldUp && one.IsRerun && one.Due < due);
+        if ((FirstReady(preceding, now) ?? FirstReady(reruns, now)) is { } first)
+            return new NextJobAction(first.Due, now, first.Attempt, timeline.After(Later(first.Due, now))) { Waiting = first };
         if (due is { } time && !isHeldUp)
             return new NextJobAction(time, now, 1, timeline.After(Later(time, now)));
+
         DateTimeOffset? next = job.IsPaused || (isHeldUp && rules.OnMissedRuns == MissedRuns.RunAll)
             ? null
             : timeline.After(Later(Floor(rules, job), now));
@@ -63,10 +57,38 @@ internal static class JobRunPlanner
     }
 
     /// <summary>
+    /// Returns whether a waiting attempt starts before the scheduled run for <paramref name="due"/>. When a run starts,
+    /// the cluster drops the runs that were due earlier, except for reruns.
+    /// </summary>
+    private static bool Precedes(PendingJobAttempt waiting, DateTimeOffset due, JobPlanRules rules, ClusterJobState job, DateTimeOffset now)
+    {
+        if (waiting.Due == due)
+            return true;
+        if (waiting.IsRerun)
+            return false;
+        if (rules.OnMissedRuns == MissedRuns.RunAll)
+            return waiting.Due < due;
+
+        bool isDelayedByRerun = job.SettledBeforeRerun is not null && due <= job.FreeSince;
+        bool restartsLostRun = waiting.NotBefore <= now && job.WasDuringLostRun(due);
+        return !isDelayedByRerun && (waiting.Due > due || restartsLostRun);
+    }
+
+    /// <summary>
     /// Returns the cutoff time for scheduled runs. A run that was due at or before this time is no longer started.
     /// </summary>
-    private static DateTimeOffset Floor(JobPlanRules rules, ClusterJobState job) =>
-        rules is { OnMissedRuns: not MissedRuns.RunAll, OnOverlap: Overlap.Skip } ? Later(job.DueAfter, job.FreeSince) : job.DueAfter;
+    private static DateTimeOffset Floor(JobPlanRules rules, ClusterJobState job)
+    {
+        if (rules.OnMissedRuns == MissedRuns.RunAll)
+            return job.DueAfter;
+        // A rerun is not an overlap, so a due time during the rerun starts after it.
+        if (job.SettledBeforeRerun is { } settled)
+            return Later(job.DueAfter, settled);
+        return rules.OnOverlap == Overlap.Skip ? Later(job.DueAfter, job.FreeSince) : job.DueAfter;
+    }
+
+    private static PendingJobAttempt? FirstReady(IEnumerable<PendingJobAttempt> waiting, DateTimeOffset now) =>
+        waiting.Where(one => one.NotBefore <= now).MinBy(one => one.Due);
 
     private static DateTimeOffset Later(DateTimeOffset a, DateTimeOffset? b) => b > a ? b.Value : a;
 
@@ -120,6 +142,11 @@ internal sealed record ClusterJobState
     /// The time at which the last run ended, or <see langword="null"/> if it is unknown or there was no run.
     /// </summary>
     public DateTimeOffset? FreeSince { get; init; }
+
+    /// <summary>
+    /// If the last run was a rerun, the time up to which all due times had started or were skipped before that rerun.
+    /// </summary>
+    public DateTimeOffset? SettledBeforeRerun { get; init; }
 
     /// <summary>
     /// The latest lost run, if the job has its own TTL. Such a run blocks its job for minutes after its instance has

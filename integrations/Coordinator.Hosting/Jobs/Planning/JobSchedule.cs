@@ -186,7 +186,10 @@ internal sealed class JobSchedule
         if (isEitherDay)
             crons = [ParseCron(string.Join(' ', [.. fields[..4], "*"]), job), ParseCron(string.Join(' ', [.. fields[..2], "*", .. fields[3..]]), job)];
         if (crons.All(cron => cron.GetNextOccurrence(DateTimeOffset.UnixEpoch, zone) is null))
-            throw new FormatException($"Schedule \"{text}\" never occurs because the date does not exist.");
+        {
+            throw new FormatException(
+                $"Schedule \"{text}\" never occurs because the date does not exist. For a job that runs only on request, use \"{Manual}\".");
+        }
         bool isUtc = zone == TimeZoneInfo.Utc;
         return new JobSchedule(isUtc ? text : $"{text} {zoneName}", crons, null, zone)
         {

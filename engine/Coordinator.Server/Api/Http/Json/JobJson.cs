@@ -9,7 +9,8 @@ namespace Coordinator.Server.Http;
 internal sealed record JobJson(
     string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,
     decimal? LastSuccessAgoSeconds, JobRunJson? Run, JobRunJson? Pending, IEnumerable<JobRunJson> Runs, int InstanceCount, IEnumerable<string> Instances,
-    bool Followed, bool Once, IEnumerable<JobRunJson>? AlsoPending, IEnumerable<SkippedRunsJson>? Skipped, long? UnresolvedFailures)
+    bool Followed, bool Once, IEnumerable<JobRunJson>? AlsoPending, IEnumerable<SkippedRunsJson>? Skipped, long? UnresolvedFailures,
+    long? DroppedFailures, bool? FailureCleared, bool? Cancelable)
 {
     public static readonly IReadOnlyDictionary<string, RunOutcome> Outcomes = new Dictionary<string, RunOutcome>
     {
@@ -29,7 +30,9 @@ internal sealed record JobJson(
         job.Runs.Select(Ended), job.InstanceCount, job.Instances, job.Followed, job.Once,
         AlsoPending: job.AlsoPending.Count > 0 ? job.AlsoPending.Select(Waiting) : null,
         Skipped: job.Skipped.Count > 0 ? job.Skipped.Select(SkippedRunsJson.Of) : null,
-        JsonValueFormatter.OmitZero(job.UnresolvedFailures));
+        JsonValueFormatter.OmitZero(job.UnresolvedFailures), JsonValueFormatter.OmitZero(job.DroppedFailures),
+        FailureCleared: job.FailureCleared ? true : null,
+        Cancelable: job.Cancelable ? true : null);
 
     private static JobRunJson Running(JobRunInfo run) => Started(run) with
     {
@@ -72,11 +75,11 @@ internal sealed record JobRunJson(
     bool? StopRequested = null);
 
 /// <summary>An unsuccessful run that no later attempt has repaired and no user has dismissed.</summary>
-internal sealed record JobFailureJson(long Number, string Name, JobRunJson Run, string? ExceptionType, string? StackTrace, bool Retrying)
+internal sealed record JobFailureJson(long Number, string Name, JobRunJson Run, string? ExceptionType, string? StackTrace, bool Retrying, long? DroppedFailures)
 {
     public static JobFailureJson Of(JobFailureInfo failure) => new(
         failure.Number, failure.Job, JobJson.Ended(failure.Run), JsonValueFormatter.OmitEmpty(failure.ExceptionType),
-        JsonValueFormatter.OmitEmpty(failure.StackTrace), failure.Retrying);
+        JsonValueFormatter.OmitEmpty(failure.StackTrace), failure.Retrying, JsonValueFormatter.OmitZero(failure.DroppedFailures));
 }
 
 /// <summary>Consecutive due times of a job that did not run.</summary>

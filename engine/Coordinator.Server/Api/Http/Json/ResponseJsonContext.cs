@@ -42,7 +42,7 @@ internal sealed record LockCommandResultJson(
 
 internal sealed record JobResultJson(
     string Name, string? SessionId = null, long? Token = null, long? Floor = null, long? ScheduleVersion = null, bool? Ended = null, bool? Paused = null,
-    bool? Resumed = null, bool? Requested = null, bool? Removed = null, bool? Dismissed = null);
+    bool? Resumed = null, bool? Requested = null, bool? Removed = null, bool? Dismissed = null, int? Canceled = null);
 
 [OpenApiSchemaName("Version")]
 internal sealed record WriteResultJson(long? Revision = null, long? Version = null, Client.ReleaseCheck? Check = null, string? Warning = null);

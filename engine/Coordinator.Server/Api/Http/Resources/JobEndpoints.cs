@@ -23,6 +23,7 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
         ToRoute("run-now", JobChange.RunNow, JobOpenApiOperations.RunNow),
         ToRoute("rerun", JobChange.Rerun, JobOpenApiOperations.Rerun),
         ToRoute("stop", JobChange.StopRun, JobOpenApiOperations.Stop),
+        ToRoute("cancel-waiting", JobChange.CancelWaiting, JobOpenApiOperations.CancelWaiting),
         ToRoute("dismiss", JobChange.DismissFailure, JobOpenApiOperations.Dismiss),
         new("GET", "/v1/job-failures", JobOpenApiOperations.ListFailures, (context, target, _) => ListFailuresAsync(context, target)),
         .. new JobRunEndpoints(gateway, options).Routes,
@@ -34,7 +35,7 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
             RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
             Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
             command.ChangeJob = new ChangeJob { Name = name, Change = change, KeepRetry = change == JobChange.RunNow };
-            if (change is JobChange.Rerun or JobChange.DismissFailure)
+            if (change is JobChange.Rerun or JobChange.DismissFailure || (change == JobChange.CancelWaiting && fields.Has("dueAt")))
                 command.ChangeJob.DueUnixMs = fields.UnixMilliseconds("dueAt", required: true);
             if (change == JobChange.StopRun)
                 command.ChangeJob.Token = fields.PositiveNumber("token");
@@ -58,6 +59,7 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
             JobChange.RunNow or JobChange.Rerun => new(name, Requested: true),
             JobChange.StopRun => new(name, Requested: result.Token != 0),
             JobChange.DismissFailure => new(name, Dismissed: result.Token != 0),
+            JobChange.CancelWaiting => new(name, Canceled: (int)result.Token),
             _ => new(name, Removed: true),
         });
 

@@ -36,6 +36,10 @@ internal static class JobOpenApiOperations
         "stopJobRun", "Requests that the current run stop.", Json<JobResultJson>(["requested"]),
         [Number("token", "Stops the run only if it has this fencing token."), .. OptionalSession], JobNotFound);
 
+    public static readonly OpenApiRouteDescription CancelWaiting = new(
+        "cancelWaitingJobRuns", "Cancels waiting retries, reruns and requested runs.", Json<JobResultJson>(["canceled"]),
+        [Time("dueAt", "Cancels only the run for this scheduled time."), .. OptionalSession], JobNotFound);
+
     public static readonly OpenApiRouteDescription ListFailures = new(
         "listJobFailures", "Lists unresolved failures, most recent first.", Json<JobFailurePageJson>(),
         [Text("name", "Selects one job."), Prefix, Number("before", "The last number of the previous page."), Limit, .. Read], MemberNotUpgraded);

@@ -1,0 +1,51 @@
+using System.CommandLine;
+using Coordinator.Client;
+
+namespace Coordinator.Control;
+
+/// <summary>The command that cancels the waiting retries, reruns and requested runs of a job.</summary>
+internal static class JobCancelWaitingCommand
+{
+    public static Command Build(Argument<string> name, Option<bool> partitions)
+    {
+        Option<ParsedTime?> due = TimeOptionFactory.Create("--due", "Cancels only the run for this due time, as \"job show\" lists it.");
+        Command cancel = new("cancel-waiting", "Cancels the job's waiting retries, reruns and requested runs. Exits with code 1 if none is waiting.")
+        {
+            name, due, partitions,
+        };
+        cancel.SetAction(async (parsed, cancelled) =>
+        {
+            await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            DateTimeOffset? time = TimeOptionFactory.Read(parsed, due);
+            if (parsed.GetValue(partitions))
+            {
+                return await JobCommands.ChangeAllAsync(
+                    client, parsed, job => job.Pending is not null, async (job, token) => await CancelAsync(client.Jobs, job, time, token) > 0, cancelled);
+            }
+
+            string jobName = parsed.GetRequiredValue(name);
+            int count = await CancelAsync(client.Jobs, jobName, time, cancelled);
+            if (count == 0 && await client.Jobs.GetAsync(jobName, cancelled) is null)
+                return await JobCommands.ReportMissingAsync(client, parsed, cancelled);
+
+            await Console.Error.WriteLineAsync(
+                CommandOutputWriter.Printable($"coordctl: canceled {count} waiting {(count == 1 ? "run" : "runs")} of {jobName}."));
+            await WaitingRunNotice.WriteAsync(client.Jobs, jobName, isPrefix: false, selects: null, cancelled);
+            return count > 0 ? ExitCode.Done : ExitCode.No;
+        });
+        return cancel;
+    }
+
+    private static async Task<int> CancelAsync(CoordinatorJobs jobs, string name, DateTimeOffset? time, CancellationToken cancelled)
+    {
+        if (time is not { } due)
+            return await jobs.CancelWaitingRunsAsync(name, cancelled);
+
+        // "job show" omits the milliseconds that the due time of a manual run has.
+        JobDescription? job = await jobs.GetAsync(name, cancelled);
+        int count = 0;
+        foreach (PendingRunDescription run in job?.Waiting.Where(run => run.ScheduledFor.ToUnixTimeSeconds() == due.ToUnixTimeSeconds()) ?? [])
+            count += await jobs.CancelWaitingRunsAsync(name, run.ScheduledFor, cancelled);
+        return count;
+    }
+}
