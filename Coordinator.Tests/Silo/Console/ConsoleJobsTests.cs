@@ -152,7 +152,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         await Expect(page.GetByRole(AriaRole.Img, new() { Name = "Last 20 runs: 20 succeeded" })).ToBeVisibleAsync();
 
         await page.GetByRole(AriaRole.Link, new() { Name = "1 unresolved failure" }).ClickAsync();
-        ILocator row = page.GetByRole(AriaRole.Table, new() { Name = "Unresolved failures" }).Locator("tbody tr");
+        ILocator row = page.GetByRole(AriaRole.Table, new() { Name = "Unresolved failures" }).Locator("tbody");
         await Expect(row).ToContainTextAsync("9 h ");
         await row.GetByText("Stack trace").ClickAsync();
         await Expect(row.Locator("pre")).ToBeVisibleAsync();
@@ -193,6 +193,92 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
 
         Assert.All(tenants.Select(name => _jobs.Info(name)!), job => Assert.Equal(
             Enumerable.Range(0, 29).Select(i => job.Pending.DueUnixMs + (i * 120_000)), job.AlsoPending.Prepend(job.Pending).Select(run => run.DueUnixMs)));
+    }
+
+    [ChromiumTheory]
+    [InlineData("Pause…", "Pause job", 2, 0)]
+    [InlineData("Stop run…", "Stop run", 2, 0)]
+    [InlineData("Dismiss…", "Dismiss failure", 1, 1)]
+    public async Task A_dialog_lists_the_runs_that_still_start_and_cancels_them_on_request(string button, string confirm, int listed, int left)
+    {
+        IPage page = await OpenJobWithTwoRerunsAsync();
+
+        await Button(page, button).ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync($"{listed} waiting run{(listed == 1 ? "" : "s")} will still start");
+        await page.GetByLabel("Also cancel the waiting runs").CheckAsync();
+        await Button(page, confirm).ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Waiting runs" }).Locator("tbody tr")).ToHaveCountAsync(left);
+        Assert.Equal(left == 0, _jobs.Info()!.Pending is null);
+    }
+
+    [ChromiumFact]
+    public async Task One_or_all_waiting_runs_can_be_canceled()
+    {
+        IPage page = await OpenJobWithTwoRerunsAsync();
+        long second = _jobs.Info()!.AlsoPending[0].DueUnixMs;
+
+        await Button(page, "Cancel…").First.ClickAsync();
+        await Button(page, "Cancel run").ClickAsync();
+        await Expect(Button(page, "Cancel…")).ToHaveCountAsync(1);
+        Assert.Equal(second, _jobs.Info()!.Pending.DueUnixMs);
+
+        await DoAsync(page, "Cancel waiting runs…", "Cancel runs");
+        Assert.Null(_jobs.Info()!.Pending);
+    }
+
+    [ChromiumFact]
+    public async Task A_skipped_due_time_can_be_run()
+    {
+        Schedule(JobGroup.Job, "@hourly", TimeSpan.FromHours(1));
+        long due = _now.AddHours(-3).ToUnixTimeMilliseconds();
+        _group.UnixMs = _jobs.NowMs = _now.ToUnixTimeMilliseconds();
+        SkippedRuns range = new() { FirstDueUnixMs = due, LastDueUnixMs = due + 3_600_000, Count = 2 };
+        _jobs.Report(_instance, new DueTimeReport { ScheduleVersion = _jobs.Info()!.ScheduleVersion, Skipped = { range } });
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/nightly"));
+
+        await DoAsync(page, "Run…", "Run job");
+
+        Assert.Equal((range.LastDueUnixMs, true), (_jobs.Info()!.Pending.DueUnixMs, _jobs.Info()!.Pending.Rerun));
+    }
+
+    [ChromiumFact]
+    public async Task The_counts_cover_all_pages_and_are_reachable_on_a_phone()
+    {
+        for (int tenant = 100; tenant < 160; tenant++)
+            Schedule($"billing/tenant-{tenant}", "@daily", TimeSpan.FromHours(5));
+        Run("billing/tenant-159", hoursAgo: 6, RunOutcome.Failed, "no printer");
+        Start("billing/tenant-158", hoursAgo: 1);
+        _jobs.Change(JobChange.RunNow, "billing/tenant-157");
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/sessions"));
+        await page.SetViewportSizeAsync(360, 740);
+        ILocator tab = page.GetByRole(AriaRole.Link, new() { Name = "Jobs", Exact = true });
+        await Expect(tab).ToBeInViewportAsync(new() { Ratio = 1 });
+
+        await tab.ClickAsync();
+        await Expect(page.Locator(".job-counts b")).ToHaveTextAsync(["1", "1", "1"]);
+        await Expect(page.Locator(".job-counts")).ToBeInViewportAsync(new() { Ratio = 1 });
+        await page.Locator(".job-counts a").First.ClickAsync();
+
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(1);
+        await Expect(page.Locator("tbody tr")).ToContainTextAsync("tenant-159");
+    }
+
+    [ChromiumFact]
+    public async Task A_stack_trace_uses_the_width_of_the_table_and_dropped_failures_are_counted()
+    {
+        Schedule(Billing, "1m", TimeSpan.FromMinutes(1));
+        for (int i = 0; i < 53; i++)
+            _jobs.Fail(_instance, _now.AddMinutes(i - 60).ToUnixTimeMilliseconds(), Billing, $"IOException\n   at Shop.{new string('a', 230)}()");
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/failures"));
+
+        await page.GetByText("Stack trace").First.ClickAsync();
+
+        await Expect(page.Locator(".note")).ToContainTextAsync("dropped 3 earlier failures");
+        float available = (await page.Locator("h1").BoundingBoxAsync())!.Width;
+        Assert.InRange((await page.Locator("pre").First.BoundingBoxAsync())!.Width, 0.9 * available, available);
+        Assert.True(await page.Locator("pre").First.EvaluateAsync<bool>("pre => pre.scrollWidth > pre.clientWidth"));
     }
 
     [ChromiumFact]
@@ -242,6 +328,19 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         await Button(page, button).ClickAsync();
         await Button(page, confirm).ClickAsync();
         await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
+    }
+
+    /// <summary>Opens a running job that has a rerun of its only failure and a rerun of another time waiting.</summary>
+    private Task<IPage> OpenJobWithTwoRerunsAsync()
+    {
+        Schedule(JobGroup.Job, "@hourly", TimeSpan.FromHours(1));
+        long due = _now.AddHours(-3).ToUnixTimeMilliseconds();
+        _jobs.Fail(_instance, due);
+        Start(JobGroup.Job, hoursAgo: 1);
+        _group.UnixMs = _jobs.NowMs = _now.ToUnixTimeMilliseconds();
+        _jobs.Rerun(due);
+        _jobs.Rerun(due - 3_600_000);
+        return chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/nightly"));
     }
 
     private void Schedule(string job, string schedule, TimeSpan? next)

@@ -98,3 +98,21 @@ export function ask({ title, body, fields = [], confirm, tone = 'main', run, alt
     }),
   );
 }
+
+let latestLoad = null;
+
+/**
+ * Loads the data that a dialog describes, and then opens that dialog. A failed load is reported instead. Nothing opens
+ * if the user has left the page or has started another such action in the meantime.
+ */
+export async function askAfter(load, describe) {
+  const page = location.hash;
+  const loading = (latestLoad = load());
+  const dialog = await loading.then(describe, error => ({
+    title: 'The action could not be prepared',
+    body: note('bad', `Nothing was changed. ${error.message}`),
+    confirm: 'Try again',
+    run: () => void askAfter(load, describe),
+  }));
+  return loading === latestLoad && page === location.hash && ask(dialog);
+}

@@ -4,7 +4,8 @@ import { h } from '../lib/dom.js';
 import { pathOf, send } from '../lib/api.js';
 import { moment, plural } from '../lib/format.js';
 import { may } from '../lib/rights.js';
-import { ask } from './dialog.js';
+import { ask, askAfter } from './dialog.js';
+import { cancelAction, cancelWaiting, startableOf, stillStarting, waitingOf } from './waitingRuns.js';
 import { button, lacks } from './words.js';
 
 /** @param isWhole whether to also show actions that are currently unavailable, disabled and with the reason */
@@ -21,6 +22,7 @@ export function jobActions(job, refresh, isWhole = false) {
     'div',
     { class: 'actions' },
     job.run && button('Stop run…', () => stop(job, change), { tone: 'danger', lacks: hold }),
+    job.pending && cancelAction(job, undefined, refresh),
     button('Run now…', () => runNow(job, change), {
       lacks: hold ?? (job.once ? 'A crontab starts this job. Use "coordctl job run" with --now on that machine.' : null),
     }),
@@ -45,8 +47,15 @@ export function isUnregistered(job) {
   return job.instanceCount === 0 && !job.once && !job.run;
 }
 
-/** @param loadAll returns all jobs that match the filter, including those beyond the visible page */
-export const bulkActions = ({ prefix, failed, abandoned }, loadAll, refresh) =>
+const PAUSE_LIMITS = 'A pause does not affect requested runs, reruns or their retries.';
+
+const asPaused = job => ({ ...job, paused: true });
+
+/**
+ * @param states the states that the filter requires, such as 'failed'
+ * @param loadAll returns all jobs that match the filter, including those beyond the visible page
+ */
+export const bulkActions = ({ prefix, abandoned }, states, loadAll, refresh) =>
   h(
     'div',
     { class: 'actions' },
@@ -54,19 +63,30 @@ export const bulkActions = ({ prefix, failed, abandoned }, loadAll, refresh) =>
       button(
         route ? `${verb} all…` : 'Remove unregistered…',
         () =>
-          ask({
+          askAfter(loadAll, jobs => ({
             title: `${verb} all matching jobs?`,
-            body: h(
-              'p',
-              null,
-              `This applies to every ${failed ? 'failed ' : ''}${route ? '' : 'unregistered '}job`,
-              prefix && [' whose name starts with ', named({ name: prefix })],
-              route ? '. Jobs that are added later are not affected.' : '. Their run history is deleted.',
-            ),
+            body: [
+              h(
+                'p',
+                null,
+                `This applies to every ${states.map(state => `${state} `).join('')}${route ? '' : 'unregistered '}job`,
+                prefix && [' whose name starts with ', named({ name: prefix })],
+                route ? '. Jobs that are added later are not affected.' : '. Their run history is deleted.',
+                route === 'pause' && ` ${PAUSE_LIMITS}`,
+              ),
+              route === 'pause' && stillStarting(jobs.map(asPaused)),
+            ],
             confirm: `${verb} jobs`,
             tone: route ? 'main' : 'danger',
-            run: async () => changeAll((await loadAll()).filter(applies), route).finally(refresh),
-          }),
+            async run(fields) {
+              try {
+                await changeAll(jobs.filter(applies), route);
+                if (fields.cancelWaiting) await changeAll(jobs.filter(job => startableOf(asPaused(job)).length > 0), 'cancel-waiting');
+              } finally {
+                refresh();
+              }
+            },
+          })),
         { lacks: lacks(may(permission, 'lock', prefix), permission) },
       ),
     ),
@@ -93,6 +113,10 @@ export function rerunAction(job, run, refresh) {
   return button('Rerun…', () => rerun(job, run, refresh), { lacks: lacks(may('hold', 'lock', job.name), 'hold') ?? busy });
 }
 
+/** The button that runs the job for a skipped due time. Only the ends of a range are known without the schedule. */
+export const runSkippedAction = (job, range, refresh) =>
+  button('Run…', () => runSkipped(job, range, refresh), { lacks: lacks(may('hold', 'lock', job.name), 'hold') });
+
 const named = job => h('b', { class: 'name' }, job.name);
 
 const runNow = (job, change) =>
@@ -103,7 +127,9 @@ const runNow = (job, change) =>
       null,
       named(job),
       job.run ? ' runs once more after the current run ends' : ' runs once, as soon as an instance can start it',
-      ', in addition to its schedule. To repair a failed run, use "Rerun" in the list of runs instead.',
+      '. To repair a failed run, use "Rerun" in the list of runs instead.',
+      !job.paused && job.schedule !== '@manual' && ' If a scheduled run is waiting at the same time, the later run can replace the earlier one.',
+      job.pending && ' If a requested run is already waiting, that run starts instead.',
       job.paused && ' The job stays paused.',
     ),
     confirm: 'Run job',
@@ -126,42 +152,91 @@ const rerun = (job, run, refresh) =>
     run: () => send('POST', `${pathOf('jobs', job.name)}/rerun`, { dueAt: run.dueAt }).finally(refresh),
   });
 
-const stop = (job, change) =>
-  ask({
-    title: 'Stop this run?',
+function runSkipped(job, { firstDueAt, lastDueAt, count }, refresh) {
+  const times = [...new Set([lastDueAt, firstDueAt])];
+  const succeeded = times.filter(time => job.runs.some(run => run.dueAt === time && run.outcome === 'succeeded'));
+  return ask({
+    title: 'Run a skipped due time?',
     body: h(
       'p',
       null,
-      'The run of ',
       named(job),
-      ` for ${moment(job.run.dueAt)} is canceled and not retried. It ends when its code observes the cancellation. The schedule is not affected.`,
-      job.run.stopRequested && ' A stop was already requested. If the run ignores it, restart its instance or force the release of its lock.',
+      ' runs once for the selected due time. The record of the skipped run remains.',
+      succeeded.map(time => ` A run for ${moment(time)} has already succeeded.`),
+      job.once && ' To start the run, use "coordctl job run" with --now on a machine whose crontab has this job.',
+      job.paused && ' The job stays paused.',
     ),
+    fields: [
+      {
+        name: 'dueAt',
+        title: 'Due time',
+        options: times.map(time => [time, moment(time)]),
+        hint: count > 2 && 'For a time between these two, use "coordctl job rerun", which checks the time against the schedule.',
+      },
+    ],
+    confirm: 'Run job',
+    run: ({ dueAt }) => send('POST', `${pathOf('jobs', job.name)}/rerun`, { dueAt }).finally(refresh),
+  });
+}
+
+const stop = (job, change) =>
+  ask({
+    title: 'Stop this run?',
+    body: [
+      h(
+        'p',
+        null,
+        'The run of ',
+        named(job),
+        ` for ${moment(job.run.dueAt)} is canceled and not retried. It ends when its code observes the cancellation. The schedule is not affected.`,
+        job.run.stopRequested && ' A stop was already requested. If the run ignores it, restart its instance or force the release of its lock.',
+      ),
+      stillStarting([job]),
+    ],
     confirm: 'Stop run',
     tone: 'danger',
-    // The token protects a later run that starts while the dialog is open.
-    run: () => change('stop', { token: job.run.token }),
+    async run(fields) {
+      // Cancel first, because the next waiting run starts as soon as this run ends.
+      if (fields.cancelWaiting) await cancelWaiting(job.name);
+      // The token protects a later run that starts while the dialog is open.
+      const { requested } = await change('stop', { token: job.run.token });
+      if (requested) return;
+      if (fields.cancelWaiting) await change('cancel-waiting');
+      throw new Error('The run had already ended, so it was not stopped. Close this dialog to see whether another run is in progress or waiting.');
+    },
   });
 
 const pause = (job, change) =>
   ask({
     title: 'Pause this job?',
-    body: h(
-      'p',
-      null,
-      'No run of ',
-      named(job),
-      ' starts until the job is resumed. Runs that are due during the pause are skipped.',
-      job.run && ' The current run continues.',
-    ),
+    body: [
+      h(
+        'p',
+        null,
+        'No scheduled run of ',
+        named(job),
+        ` starts until the job is resumed. Runs that are due during the pause are skipped. ${PAUSE_LIMITS}`,
+        job.run && ' The current run continues.',
+      ),
+      stillStarting([asPaused(job)]),
+    ],
     confirm: 'Pause job',
-    run: () => change('pause'),
+    async run(fields) {
+      if (fields.cancelWaiting) await cancelWaiting(job.name);
+      await change('pause');
+    },
   });
 
 const resume = (job, change) =>
   ask({
     title: 'Resume this job?',
-    body: h('p', null, named(job), ' runs on its schedule again, starting with the next occurrence.'),
+    body: h(
+      'p',
+      null,
+      named(job),
+      ' runs on its schedule again, starting with the next occurrence.',
+      waitingOf(job).some(run => !run.askedFor) && ' The waiting attempt of its last scheduled run is dropped.',
+    ),
     confirm: 'Resume job',
     run: () => change('resume'),
   });

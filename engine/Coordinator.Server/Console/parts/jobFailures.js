@@ -1,15 +1,16 @@
 // Shows the unresolved failures of jobs with their stack traces, and reruns or dismisses them.
 
-import { pathOf, send } from '../lib/api.js';
+import { find, pathOf, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { moment, plural } from '../lib/format.js';
 import { may } from '../lib/rights.js';
 import { link } from '../lib/router.js';
-import { ask } from './dialog.js';
+import { askAfter } from './dialog.js';
 import { inBatches } from './jobActions.js';
 import { outcome } from './runs.js';
 import { table } from './table.js';
-import { ago, button, lacks, when, wrapped } from './words.js';
+import { cancelWaiting, stillStarting, waitingOf } from './waitingRuns.js';
+import { ago, button, lacks, note, when, wrapped } from './words.js';
 
 const TABS = [
   ['jobs', 'Schedules'],
@@ -31,14 +32,16 @@ const ACTIONS = [
     route: 'rerun',
     permission: 'hold',
     applies: failure => !failure.retrying,
-    effect: 'The job runs again for the same due time, as soon as an instance can start it. A successful rerun resolves the failure.',
+    effect:
+      'The job runs again for the same due time, even if it is paused. Its reruns start one at a time, and a scheduled run that becomes due ' +
+      'starts before the next rerun. A successful rerun resolves the failure.',
   },
   {
     verb: 'Dismiss',
     route: 'dismiss',
     permission: 'force',
     applies: () => true,
-    effect: 'The failure and its stack trace are removed from the list, and the run is not repeated.',
+    effect: 'The failure and its stack trace are removed from the list. A dismissal does not start or cancel a run.',
   },
 ];
 
@@ -52,7 +55,7 @@ export const failureActions = (shown, refresh, { suffix = '', loadAll } = {}) =>
     'div',
     { class: 'actions' },
     ACTIONS.map(action =>
-      button(`${action.verb}${suffix}…`, () => confirmAction(action, shown.filter(action.applies), loadAll, refresh), {
+      button(`${action.verb}${suffix}…`, () => confirmAction(action, loadAll || (async () => shown), refresh), {
         lacks:
           lacks(shown.every(({ name }) => may(action.permission, 'lock', name)), action.permission) ??
           (loadAll || shown.some(action.applies) ? null : 'A retry or rerun is already waiting or in progress.'),
@@ -60,20 +63,63 @@ export const failureActions = (shown, refresh, { suffix = '', loadAll } = {}) =>
     ),
   );
 
-function confirmAction({ verb, route, applies, effect }, failures, loadAll, refresh) {
-  const isOne = !loadAll && failures.length === 1;
-  const subject = loadAll ? 'all matching failures' : plural(failures.length, 'failure');
-  return ask({
-    title: `${verb} ${subject}?`,
-    body: h('p', null, isOne && [h('b', { class: 'name' }, failures[0].name), ` was due at ${moment(failures[0].run.dueAt)}. `], effect),
+const confirmAction = (action, load, refresh) =>
+  askAfter(
+    async () => {
+      // Reruns start in the order of their requests, so the earliest due time goes first.
+      const failures = (await load()).filter(action.applies).sort((a, b) => new Date(a.run.dueAt) - new Date(b.run.dueAt));
+      return { failures, jobs: await loadRetryingJobs(failures) };
+    },
+    ({ failures, jobs }) => describeAction(action, failures, jobs, refresh),
+  );
+
+async function loadRetryingJobs(failures) {
+  const names = new Set(failures.filter(failure => failure.retrying).map(failure => failure.name));
+  const jobs = [];
+  await inBatches([...names].map(name => ({ name })), 'job', async ({ name }) => jobs.push(await find(pathOf('jobs', name), { runs: 0 })));
+  return jobs.filter(Boolean);
+}
+
+/** @param jobs the jobs that have another attempt waiting or in progress for one of the failures */
+function describeAction({ verb, route, effect }, failures, jobs, refresh) {
+  const isOne = failures.length === 1;
+  const keys = new Set(failures.map(keyOf));
+  const concerns = ({ name }, run) => keys.has(keyOf({ name, run }));
+  const running = jobs.filter(job => job.run && concerns(job, job.run));
+  const waiting = jobs.flatMap(job => waitingOf(job).filter(run => concerns(job, run)).map(run => ({ name: job.name, run })));
+  return {
+    title: `${verb} ${plural(failures.length, 'failure')}?`,
+    body: [
+      h('p', null, isOne && [h('b', { class: 'name' }, failures[0].name), ` was due at ${moment(failures[0].run.dueAt)}. `], effect),
+      running.length > 0 &&
+        note('warn', `${plural(running.length, 'attempt')} in progress will continue. An attempt that fails is listed again, and can be retried.`),
+      stillStarting(jobs, concerns),
+    ],
     confirm: `${verb} ${isOne ? 'failure' : 'failures'}`,
     tone: route === 'dismiss' ? 'danger' : 'main',
-    async run() {
-      // Reruns start in the order of their requests, so the earliest due time goes first.
-      const all = [...(loadAll ? (await loadAll()).filter(applies) : failures)].sort((a, b) => new Date(a.run.dueAt) - new Date(b.run.dueAt));
-      await inBatches(all, 'failure', ({ name, run }) => send('POST', `${pathOf('jobs', name)}/${route}`, { dueAt: run.dueAt })).finally(refresh);
+    async run(fields) {
+      try {
+        if (fields.cancelWaiting) await inBatches(waiting, 'waiting run', ({ name, run }) => cancelWaiting(name, run.dueAt));
+        await inBatches(failures, 'failure', ({ name, run }) => send('POST', `${pathOf('jobs', name)}/${route}`, { dueAt: run.dueAt }));
+      } finally {
+        refresh();
+      }
     },
-  });
+  };
+}
+
+const RETAINED_FAILURES = 50;
+
+/** Reports that a job's list of failures is or might be incomplete. Below feature level 15, drops are not counted. */
+export function droppedNote(name, listed, dropped) {
+  if (dropped > 0) return note('warn', `The list of ${name} was full, so the cluster dropped ${plural(dropped, 'earlier failure')}.`);
+  return listed === RETAINED_FAILURES && note('warn', `The list of ${name} is full, and retains only the latest ${listed} failures.`);
+}
+
+export function droppedNotes(failures) {
+  const jobs = new Map();
+  for (const { name, droppedFailures } of failures) jobs.set(name, [(jobs.get(name)?.[0] ?? 0) + 1, droppedFailures]);
+  return [...jobs].map(([name, counts]) => droppedNote(name, ...counts));
 }
 
 /** @param selection { keys, toggle }, which adds a column with each job's name and a check box */
@@ -85,6 +131,7 @@ export const failureTable = (failures, refresh, selection, empty) =>
       key: keyOf(failure),
       class: 'failed-run',
       cells: [...(selection ? [jobCell(failure, selection)] : []), dueCell(failure.run), failureCell(failure), failureActions([failure], refresh)],
+      detail: failure.stackTrace && stackTraceOf(failure),
     })),
     empty,
   );
@@ -104,13 +151,15 @@ const jobCell = (failure, { keys, toggle }) =>
 
 const dueCell = run => [when(run.dueAt), h('small', { class: 'below' }, ago(run.dueAt), run.attempt > 1 && `, attempt ${run.attempt}`)];
 
-const failureCell = ({ run, exceptionType, stackTrace, retrying }) => [
+const failureCell = ({ run, exceptionType, retrying }) => [
   outcome(run),
   retrying && [' ', h('span', { class: 'state warn' }, 'retrying')],
   exceptionType && [' ', h('span', { class: 'name' }, wrapped(exceptionType))],
   h('small', { class: 'below failure' }, run.message ?? (run.outcome === 'lost' && 'The instance crashed or lost its lock before it reported a result.')),
   run.instance && h('small', { class: 'below' }, 'on ', wrapped(run.instance)),
-  stackTrace && h('details', null, h('summary', null, 'Stack trace'), h('pre', { class: 'value', tabindex: 0 }, linesOf(stackTrace))),
 ];
+
+const stackTraceOf = ({ stackTrace }) =>
+  h('details', { class: 'stack-trace' }, h('summary', null, 'Stack trace'), h('pre', { class: 'value', tabindex: 0 }, linesOf(stackTrace)));
 
 const linesOf = text => text.split(/(?<=\n)/).map(line => h('span', null, line));

@@ -4,7 +4,7 @@ import { h } from '../lib/dom.js';
 
 /**
  * @param columns the column titles; a leading '#' marks a numeric column
- * @param rows { key, cells, class }; the first cell is the row header
+ * @param rows { key, cells, class, detail }; the first cell is the row header, and `detail` spans the row below
  */
 export function table(caption, columns, rows, empty) {
   if (rows.length === 0) return h('p', { class: 'empty' }, empty);
@@ -26,7 +26,7 @@ export function table(caption, columns, rows, empty) {
     h(
       'tbody',
       null,
-      rows.map(row =>
+      rows.map(row => [
         h(
           'tr',
           { key: row.key, class: row.class },
@@ -36,7 +36,8 @@ export function table(caption, columns, rows, empty) {
               : h('td', { 'data-title': titles[i], class: isNumber[i] ? 'number' : null }, isThere(cell) && h('div', null, cell)),
           ),
         ),
-      ),
+        row.detail ? h('tr', { key: `${row.key} detail`, class: 'row-detail' }, h('td', { colspan: columns.length }, row.detail)) : [],
+      ]),
     ),
   );
 }

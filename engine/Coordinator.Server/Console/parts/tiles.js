@@ -7,7 +7,7 @@ import { link } from '../lib/router.js';
 
 const UNKNOWN = '–';
 
-const tile = (title, href, value, detail, tone = '') =>
+export const tile = (title, href, value, detail, tone = '') =>
   h('li', { key: title }, h('a', { class: `tile ${tone}`, href }, h('span', null, title), ' ', h('b', null, value), ' ', h('small', null, detail)));
 
 const total = (services, field) => services.reduce((sum, service) => sum + service[field], 0);

@@ -4,7 +4,7 @@ import { h } from '../lib/dom.js';
 import { link, replace } from '../lib/router.js';
 import { searchJobFailures } from '../lib/search.js';
 import { everyMsOf, lanesFor, loadGroups } from '../parts/groups.js';
-import { failureActions, failureTable, jobTabs, keyOf } from '../parts/jobFailures.js';
+import { droppedNotes, failureActions, failureTable, jobTabs, keyOf } from '../parts/jobFailures.js';
 import { showMore } from '../parts/table.js';
 
 const PAGE = 50;
@@ -48,6 +48,7 @@ export function failuresView({ query, refresh, redraw }) {
         h('input', { type: 'search', value: prefix, 'aria-label': 'Filter', placeholder: 'Filter by prefix', onInput: filter }),
         items.length > 0 && actions(items, more),
       ),
+      h('div', { class: 'notes' }, droppedNotes(items)),
       failureTable(items, refresh, { keys, toggle }, prefix ? 'No failures match the filter.' : 'There are no unresolved failures.'),
       more &&
         showMore(() => {

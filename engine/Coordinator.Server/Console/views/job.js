@@ -2,12 +2,13 @@
 
 import { find, pathOf, read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { duration, moment } from '../lib/format.js';
+import { duration } from '../lib/format.js';
 import { link } from '../lib/router.js';
-import { jobActions, rerunAction } from '../parts/jobActions.js';
-import { failureTable } from '../parts/jobFailures.js';
+import { jobActions, rerunAction, runSkippedAction } from '../parts/jobActions.js';
+import { droppedNote, failureTable } from '../parts/jobFailures.js';
 import { outcome, runsPicture } from '../parts/runs.js';
 import { table } from '../parts/table.js';
+import { waitingRuns } from '../parts/waitingRuns.js';
 import { facts, index, when } from '../parts/words.js';
 import { lastRun, messageOf, nextRun } from './jobs.js';
 
@@ -37,19 +38,26 @@ const skipReasons = {
   concurrencyLimit: 'The instances had reached MaxConcurrentRuns.',
   dataLoss: 'The cluster lost data, and the job might already have run.',
   clockChange: "The cluster's clock was set back, and the job might already have run.",
+  canceled: 'A user canceled the waiting run.',
 };
 
-const skippedRuns = ranges =>
+const skippedRuns = (job, refresh) =>
   h(
     'section',
     null,
     h('h2', null, 'Skipped runs'),
     table(
       'Skipped runs',
-      ['From', 'To', '#Runs', 'Reason'],
-      ranges.map((range, i) => ({
+      ['From', 'To', '#Runs', 'Reason', ''],
+      job.skipped.map((range, i) => ({
         key: i,
-        cells: [when(range.firstDueAt), when(range.lastDueAt), `${range.count}`, skipReasons[range.reason] ?? range.reason],
+        cells: [
+          when(range.firstDueAt),
+          when(range.lastDueAt),
+          `${range.count}`,
+          skipReasons[range.reason] ?? range.reason,
+          runSkippedAction(job, range, refresh),
+        ],
       })),
     ),
   );
@@ -61,13 +69,14 @@ const shown = (job, failures, refresh) => [
     facts([
       ['Schedule', h('span', { class: 'name' }, job.schedule)],
       ['Next run', nextRun(job)],
-      ['Also waiting', job.alsoPending?.map(run => `${moment(run.dueAt)}${origin(run) || ' (retry)'}`).join(', ')],
       ['Last run', lastRun(job)],
       ['Last success', job.lastSuccessAgoSeconds === undefined ? 'never' : `${duration(job.lastSuccessAgoSeconds)} ago`],
       ['Recent runs', runsPicture(job)],
     ]),
     jobActions(job, refresh, true),
   ),
+  waitingRuns(job, refresh),
+  droppedNote(job.name, failures.length, job.droppedFailures),
   failures.length > 0 && h('section', null, h('h2', null, 'Unresolved failures'), failureTable(failures, refresh)),
   h(
     'section',
@@ -90,7 +99,7 @@ const shown = (job, failures, refresh) => [
       job.run ? 'The first run is in progress.' : 'The job has not run yet.',
     ),
   ),
-  job.skipped && skippedRuns(job.skipped),
+  job.skipped && skippedRuns(job, refresh),
   h(
     'section',
     null,

@@ -1,7 +1,8 @@
 // Lists scheduled jobs with their next run and the outcomes of recent runs.
 
+import { inBackground } from '../lib/background.js';
 import { h } from '../lib/dom.js';
-import { duration, moment, plural } from '../lib/format.js';
+import { duration, moment, number, plural } from '../lib/format.js';
 import { link, replace } from '../lib/router.js';
 import { searchJobs } from '../lib/search.js';
 import { everyMsOf, lanesFor, loadGroups } from '../parts/groups.js';
@@ -9,9 +10,34 @@ import { bulkActions, isUnregistered, jobActions } from '../parts/jobActions.js'
 import { jobTabs } from '../parts/jobFailures.js';
 import { outcome, runsPicture } from '../parts/runs.js';
 import { showMore, table } from '../parts/table.js';
+import { tile } from '../parts/tiles.js';
+import { startableOf } from '../parts/waitingRuns.js';
 import { ago, timeAs, wrapped } from '../parts/words.js';
 
 const PAGE = 50;
+
+/** The states that are counted at the top of the page. Each name is also a filter. */
+const STATES = [
+  { name: 'failed', title: 'Failed', detail: 'in their last run', has: job => isFailure(job.runs[0]) && !job.failureCleared },
+  { name: 'running', title: 'Running', detail: 'right now', has: job => Boolean(job.run) },
+  { name: 'waiting', title: 'Waiting', detail: 'for a retry, rerun or requested run', has: job => startableOf(job).length > 0 },
+];
+
+const statesOf = filter => STATES.filter(({ name }) => filter[name] === 'true');
+
+const countStates = jobs => STATES.map(({ has }) => jobs.filter(has).length);
+
+/** @param counts a result of `inBackground` */
+const stateTiles = ({ value, error }) =>
+  h(
+    'ul',
+    { class: 'tiles job-counts', 'aria-label': 'Job counts' },
+    STATES.map(({ name, title, detail }, i) =>
+      value
+        ? tile(title, link('jobs', { [name]: 'true' }), number(value[i]), detail, name === 'failed' && value[i] > 0 ? 'bad' : '')
+        : tile(title, link('jobs', { [name]: 'true' }), '–', error ? 'unavailable' : 'loading'),
+    ),
+  );
 
 export function jobsView({ query, refresh }) {
   const filter = { prefix: '', abandoned: '', failed: '', ...query };
@@ -23,18 +49,22 @@ export function jobsView({ query, refresh }) {
     replace(link('jobs', { ...filter }));
     refresh();
   };
+  const loadCounts = inBackground(async signal => countStates((await loadJobs({ prefix: '', runs: 1 }, Infinity, groups, signal)).items));
   return {
     title: 'Jobs',
     get everyMs() {
-      // The search for failed jobs reads all jobs, so it is polled less often.
-      return everyMsOf(groups, filter.failed ? 15000 : 4000);
+      // The search for jobs in a state reads all jobs, so it is polled less often.
+      return everyMsOf(groups, statesOf(filter).length > 0 ? 15000 : 4000);
     },
     async load(signal) {
       groups = await loadGroups(signal);
-      return loadJobs(filter, PAGE * pages, groups, signal);
+      const page = await loadJobs(filter, PAGE * pages, groups, signal);
+      const hasAllJobs = !page.more && !Object.values(filter).some(Boolean);
+      return { ...page, counts: hasAllJobs ? { value: countStates(page.items) } : await loadCounts(signal) };
     },
-    draw: ({ items, more }) => [
+    draw: ({ items, more, counts }) => [
       jobTabs('jobs'),
+      stateTiles(counts),
       h(
         'form',
         { class: 'filters', role: 'search', onSubmit: event => event.preventDefault() },
@@ -45,10 +75,7 @@ export function jobsView({ query, refresh }) {
           placeholder: 'Filter by prefix',
           onInput: event => change({ prefix: event.target.value }),
         }),
-        [
-          ['failed', 'Only failed jobs'],
-          ['abandoned', 'Show unregistered jobs'],
-        ].map(([name, title]) =>
+        [...STATES.map(({ name }) => [name, `Only ${name} jobs`]), ['abandoned', 'Show unregistered jobs']].map(([name, title]) =>
           h(
             'label',
             { class: 'check' },
@@ -62,7 +89,12 @@ export function jobsView({ query, refresh }) {
         ),
       ),
       (filter.prefix || filter.abandoned) &&
-        bulkActions(filter, async () => (await loadJobs({ ...filter, runs: 1 }, Infinity, groups)).items, refresh),
+        bulkActions(
+          filter,
+          statesOf(filter).map(({ name }) => name),
+          async () => (await loadJobs({ ...filter, runs: 1 }, Infinity, groups)).items,
+          refresh,
+        ),
       table(
         'Scheduled jobs',
         ['Job', 'Next run', 'Last run', 'Last 20 runs', ''],
@@ -77,11 +109,12 @@ export function jobsView({ query, refresh }) {
               runsPicture(job),
               job.unresolvedFailures &&
                 below(h('a', { href: link('failures', { prefix: job.name }) }, plural(job.unresolvedFailures, 'unresolved failure'))),
+              job.droppedFailures && below(`${plural(job.droppedFailures, 'earlier failure')} dropped`),
             ],
             jobActions(job, refresh),
           ],
         })),
-        filter.prefix || filter.failed
+        filter.prefix || statesOf(filter).length > 0
           ? 'No jobs match the filter.'
           : filter.abandoned
             ? 'There are no scheduled jobs.'
@@ -99,8 +132,9 @@ export function jobsView({ query, refresh }) {
 const isFailure = run => ['failed', 'lost'].includes(run?.outcome);
 
 /** Queries every group, because the server lists the jobs of only one group in each request. */
-export async function loadJobs({ failed, text = '', ...query }, wanted, groups, signal) {
-  const isShown = job => (failed !== 'true' || isFailure(job.runs[0])) && job.name.toLowerCase().includes(text.toLowerCase());
+export async function loadJobs({ failed, running, waiting, text = '', ...query }, wanted, groups, signal) {
+  const states = statesOf({ failed, running, waiting });
+  const isShown = job => states.every(({ has }) => has(job)) && job.name.toLowerCase().includes(text.toLowerCase());
   const pages = await Promise.all(lanesFor(groups, query.prefix).map(lane => searchJobs(query, wanted, signal, lane, isShown)));
   const jobs = [...new Map(pages.flatMap(page => page.items).map(job => [job.name, job])).values()];
   return { items: jobs.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, wanted), more: jobs.length > wanted || pages.some(page => page.more) };
@@ -110,7 +144,8 @@ const below = (...text) => h('small', { class: 'below' }, text);
 
 export function nextRun(job) {
   const { paused, pending, nextDueAt } = job;
-  const requested = pending?.rerun ? `rerun of ${moment(pending.dueAt)} requested` : 'manual run requested';
+  const others = job.alsoPending ? `, and ${number(job.alsoPending.length)} more waiting` : '';
+  const requested = (pending?.rerun ? `rerun of ${moment(pending.dueAt)} requested` : 'manual run requested') + others;
   const waits = pending && [
     pending.askedFor ? requested : 'retry pending',
     below(pending.waitSeconds > 0 ? `in ${duration(pending.waitSeconds)}` : 'as soon as an instance can start it'),

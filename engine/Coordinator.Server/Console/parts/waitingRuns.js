@@ -1,0 +1,101 @@
+// Shows and cancels the waiting retries, reruns and requested runs of jobs.
+
+import { pathOf, send } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { duration, moment, plural } from '../lib/format.js';
+import { may } from '../lib/rights.js';
+import { ask } from './dialog.js';
+import { table } from './table.js';
+import { button, lacks, note, when } from './words.js';
+
+const LISTED_MAX = 5;
+
+export const waitingOf = job => (job.pending ? [job.pending, ...(job.alsoPending ?? [])] : []);
+
+/** Returns the waiting runs that can start. A pause holds back only the attempts of scheduled runs. */
+export const startableOf = job => waitingOf(job).filter(run => run.askedFor || !job.paused);
+
+/** Cancels the waiting run for one due time, or all waiting runs of the job. */
+export const cancelWaiting = (name, dueAt) => send('POST', `${pathOf('jobs', name)}/cancel-waiting`, { dueAt });
+
+const lacksCancel = job =>
+  job.cancelable ? lacks(may('hold', 'lock', job.name), 'hold') : 'Canceling a waiting run requires feature level 15.';
+
+function kindOf(run) {
+  if (run.rerun) return 'rerun';
+  return run.askedFor ? 'requested run' : 'scheduled run';
+}
+
+const isReplaceable = (job, run) => !run.rerun && !job.paused && job.schedule !== '@manual';
+
+const describe = (job, run) => `${job.name}: ${kindOf(run)} for ${moment(run.dueAt)}, attempt ${run.attempt}`;
+
+const list = items =>
+  h(
+    'ul',
+    null,
+    items.slice(0, LISTED_MAX).map(item => h('li', null, item)),
+    items.length > LISTED_MAX && h('li', null, `and ${items.length - LISTED_MAX} more`),
+  );
+
+/**
+ * The part of a dialog that lists the runs that still start after its action. It offers to cancel them with a check
+ * box, whose field is named `cancelWaiting`.
+ * @param jobs the jobs as they will be after the action
+ * @param concerns selects the runs of a job that the action concerns
+ */
+export function stillStarting(jobs, concerns = () => true) {
+  const runs = jobs.flatMap(job => startableOf(job).filter(run => concerns(job, run)).map(run => ({ job, run })));
+  if (runs.length === 0) return null;
+  const reason = runs.map(({ job }) => lacksCancel(job)).find(Boolean);
+  return note(
+    'warn',
+    h('p', null, h('b', null, `${plural(runs.length, 'waiting run')} will still start:`)),
+    list(runs.map(({ job, run }) => describe(job, run) + (isReplaceable(job, run) ? ', unless the next scheduled run replaces it' : ''))),
+    reason
+      ? h('p', null, reason)
+      : h('label', { class: 'check' }, h('input', { type: 'checkbox', name: 'cancelWaiting' }), 'Also cancel the waiting runs'),
+  );
+}
+
+/** @param run the only run to cancel, or undefined for all waiting runs */
+export const cancelAction = (job, run, refresh) =>
+  button(run ? 'Cancel…' : 'Cancel waiting runs…', () => confirmCancel(job, run, refresh), { lacks: lacksCancel(job) });
+
+const confirmCancel = (job, run, refresh) =>
+  ask({
+    title: run ? 'Cancel this waiting run?' : 'Cancel all waiting runs?',
+    body: [
+      list((run ? [run] : waitingOf(job)).map(one => describe(job, one))),
+      h(
+        'p',
+        null,
+        'A canceled run does not start. Later scheduled runs and the list of failures are not affected.',
+        job.run && !job.run.stopRequested && ' The current run continues, and can be retried if it fails. Use "Stop run" to prevent that.',
+      ),
+    ],
+    confirm: run ? 'Cancel run' : 'Cancel runs',
+    tone: 'danger',
+    run: () => cancelWaiting(job.name, run?.dueAt).finally(refresh),
+  });
+
+function startOf(job, run) {
+  if (job.paused && !run.askedFor) return 'never, because resuming the job drops this attempt';
+  return run.waitSeconds > 0 ? `in ${duration(run.waitSeconds)}` : 'when the job and an instance are free';
+}
+
+export const waitingRuns = (job, refresh) =>
+  job.pending &&
+  h(
+    'section',
+    null,
+    h('h2', null, 'Waiting runs'),
+    table(
+      'Waiting runs',
+      ['Due', 'Kind', '#Attempt', 'Starts', ''],
+      waitingOf(job).map(run => ({
+        key: run.dueAt,
+        cells: [when(run.dueAt), kindOf(run), `${run.attempt}`, startOf(job, run), h('div', { class: 'actions' }, cancelAction(job, run, refresh))],
+      })),
+    ),
+  );
