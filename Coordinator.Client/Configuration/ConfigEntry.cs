@@ -52,6 +52,9 @@ public sealed record ConfigEntry
     /// <summary>Whether the server marked the value as secret. Earlier server versions mark nothing.</summary>
     internal bool IsSecret { get; init; }
 
+    /// <summary>Whether the value is a secret in plaintext that the server would encrypt in a new write.</summary>
+    internal bool NeedsEncryption { get; init; }
+
     /// <summary>Decodes the value as UTF-8 text.</summary>
     /// <returns>The text, with invalid bytes replaced by U+FFFD.</returns>
     public string GetString() => Encoding.UTF8.GetString(Value.Span);
@@ -93,5 +96,6 @@ public sealed record ConfigEntry
         SessionId = entry.SessionId == 0 ? null : entry.SessionId,
         Position = LogPosition.Of(position),
         IsSecret = Settings.ReceivedSecrets.Note(entry),
+        NeedsEncryption = entry.NeedsEncryption,
     };
 }

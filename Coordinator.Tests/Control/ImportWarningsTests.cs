@@ -91,6 +91,59 @@ public sealed class ImportWarningsTests : IDisposable
         Assert.Equal(warns, Assert.Single(SettingsFile.Read(_file)).Warning is not null);
     }
 
+    [Theory]
+    [InlineData("vault/Password", "hunter2", """{"Password":"hunter2"}""")]
+    [InlineData("vault/Keys", """["a", "b"]""", """{"Keys":["a","b"]}""")]
+    public async Task An_import_encrypts_an_unchanged_secret_that_is_stored_as_plaintext(string key, string value, string file)
+    {
+        await using RolloutServer server = await RolloutServer.StartAsync(
+            options => (options.SecretPrefixes, options.SecretKeys) = (["vault/"], [new byte[32]]));
+        server.Group.Log.Apply(new Coordinator.Contracts.Command { PutConfig = new() { Key = key, Value = Google.Protobuf.ByteString.CopyFromUtf8(value) } });
+        Assert.Contains("stored unencrypted", (await server.SendAsync("GET", "/v1/status")).Text, StringComparison.Ordinal);
+        await File.WriteAllTextAsync(_file, file);
+
+        ImportResult first = await server.Operator.ImportAsync("vault/", SettingsFile.Read(_file));
+        ImportResult second = await server.Operator.ImportAsync("vault/", SettingsFile.Read(_file));
+
+        Assert.Equal((key, 0, 1), (Assert.Single(first.Written), first.Unchanged, second.Unchanged));
+        Assert.Equal(value, (await server.Operator.GetAsync(key))!.GetString());
+        await UntilAsync(async () => !(await server.SendAsync("GET", "/v1/status")).Text.Contains("stored unencrypted", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("""{"count":1,"items":[{"key":"A","value":"1","content_type":null,"tags":{},"new":1}]}""", "A")]
+    [InlineData("""{"items":[{"key":"A","value":"1"}],"count":1}""", "items")]
+    public void An_unknown_member_of_an_Azure_export_is_named(string text, string path)
+    {
+        File.WriteAllText(_file, text);
+
+        Setting first = SettingsFile.Read(_file)[0];
+
+        Assert.Equal(path, first.Path);
+        Assert.Contains("\"count\"", first.Warning, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("standard input", @"greeting=Gr\u00fc\u00df", true)]
+    [InlineData("standard input", @"folder=C\:\\data", true)]
+    [InlineData("standard input", @"FOLDER='C:\temp'", false)]
+    [InlineData("app.env", @"greeting=Gr\u00fc\u00df", false)]
+    public void Escapes_in_a_text_of_unknown_format_cause_a_warning(string name, string text, bool warns) => Assert.Equal(
+        warns ? true : null,
+        Assert.Single(SettingsFile.Parse(System.Text.Encoding.UTF8.GetBytes(text), name)).Warning?.Contains(".properties", StringComparison.Ordinal));
+
+    [Fact]
+    public async Task A_put_of_a_huge_file_is_rejected_without_reading_it()
+    {
+        await using RolloutServer server = await RolloutServer.StartAsync();
+        using (FileStream sparse = File.OpenWrite(_file))
+            sparse.SetLength(3L << 30);
+
+        CoordctlResult result = await new CoordctlRunner(server.Address).AskAsync("config", "put", "app/a", "--file", _file);
+
+        Assert.Equal((2, true), (result.Code, result.Error.Contains("the limit for a value", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public void A_file_that_is_too_large_for_the_memory_is_rejected()
     {

@@ -109,12 +109,12 @@ public sealed class FeatureFlagTests(InProcessGroupFixture group) : IClassFixtur
 
         Assert.Contains("has no effect, because", await SendAsync("Search"), StringComparison.Ordinal);
         Assert.Contains("Search", await EnabledAsync());
-        Assert.Contains($"{Flags}/Search", await PutAsync($"{_app}FeatureManagement/Search", "false"), StringComparison.Ordinal);
+        Assert.Contains("Search is off in 1 instance", await PutAsync($"{_app}FeatureManagement/Search", "false"), StringComparison.Ordinal);
         Assert.Equal("", await PutAsync($"{_app}FeatureManagement/Unrelated", "true"));
         Assert.Equal(["Cart", "Chat", "Unrelated"], await EnabledAsync());
         await PutAsync($"{_app}featuremanagement:Search", "true");
         Assert.Contains("Search", await EnabledAsync());
-        Assert.Contains("has no ID", await PutAsync($"{Flags}/Cart/enabled", "false"), StringComparison.Ordinal);
+        Assert.Contains("has no ID", (await silo.SendAsync("PUT", $"/v1/config/{Flags}/Cart/enabled", "false")).Text, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -165,14 +165,17 @@ public sealed class FeatureFlagTests(InProcessGroupFixture group) : IClassFixtur
     public async Task The_guide_turns_a_feature_on_for_a_tenth_of_the_users_and_off_again()
     {
         string guide = (await File.ReadAllTextAsync(Path.Combine(RepositoryRoot.Path, "docs/guides/configuration.md"))).Split("## Feature flags")[1];
-        string[] off = guide.Split("coordctl config put app/")[1].Split([' ', '\r', '\n']);
+        Task<CoordctlResult> RunAsync(string command) => new CoordctlRunner(group.Address).AskAsync(
+            ["flag", command, .. guide.Split($"coordctl flag {command} ")[1].Split(" app/")[0].Split(' '), _app, "--timeout", "60s"]);
         Task<int> CountUsersAsync() => EvaluateAsync(features => AsyncEnumerable.Range(0, 1000)
             .CountAsync((user, token) => features.IsEnabledAsync("Search", new TargetingContext { UserId = $"user{user}" }, token)).AsTask());
 
         await ImportAsync(guide.Split("```json")[1].Split("```")[0]);
         Assert.InRange(await CountUsersAsync(), 70, 130);
-        Assert.Equal("", await PutAsync(_app + off[0], off[1]));
+        Assert.Equal(0, (await RunAsync("off")).Code);
         Assert.Equal(0, await CountUsersAsync());
+        Assert.Equal(0, (await RunAsync("on")).Code);
+        Assert.InRange(await CountUsersAsync(), 70, 130);
     }
 
     private static string On(string id) => $$"""{"id":"{{id}}","enabled":true}""";

@@ -36,7 +36,8 @@ public sealed partial class InApplicationVocabularyTests(PostgresServer server, 
 
     private static readonly string[] Views =
     [
-        "held", "held/lock/orders%2F42", "waits", "sessions", "partitions", "jobs", "failures", "config", "releases", "log", "log/held", "log/forced",
+        "held", "held/lock/orders%2F42", "waits", "sessions", "partitions", "jobs", "failures", "config", "releases", "flags",
+        "log", "log/held", "log/forced",
         "access", "",
     ];
 

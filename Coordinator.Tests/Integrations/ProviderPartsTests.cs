@@ -35,14 +35,30 @@ public sealed class ProviderPartsTests
     public void Child_keys_include_values_set_in_code_and_omit_replaced_sections()
     {
         MergedSettings settings = new();
-        settings.Set("Flag:EnabledFor:0:Name", "Percentage");
-        settings.Take(new ParsedConfigEntry("Flag", [new("Flag", "true"), new("List:10", "b"), new("list:9", "a")], ["Flag:EnabledFor"], IsDocument: false));
+        settings.Take(new KeySettings(
+            new ParsedConfigEntry("", [new("Flag:EnabledFor:0:Name", "Percentage"), new("List:10", "b"), new("list:9", "a")], [], IsDocument: true)));
+        settings.Take(new KeySettings(new ParsedConfigEntry("Flag", [new("Flag", "true")], ["Flag:EnabledFor"], IsDocument: false)));
         settings.Set("Code", "1");
         ScopedSettingsView view = new(() => settings);
 
         Assert.Equal(["Code", "Earlier", "Flag", "List"], view.ChildKeys(["Earlier"], null));
         Assert.Equal(["9", "10"], view.ChildKeys([], "LIST"));
         Assert.Empty(view.ChildKeys([], "Flag"));
+    }
+
+    [Fact]
+    public async Task A_report_that_fails_unexpectedly_is_logged_once()
+    {
+        using Client.RecordedLog log = new();
+        await using Coordinator.Client.CoordinatorClient unused = new(new Coordinator.Client.CoordinatorClientOptions());
+        SettingsUsageReporter reporter = new(
+            unused.Configuration, () => throw new InvalidOperationException("The report cannot be created."),
+            new ReportFailureLog(log.CreateLogger("test"), "app/", () => []));
+
+        await reporter.ReportNowAsync(InProcessGroupFixture.WaitTimeout);
+        await reporter.ReportNowAsync(InProcessGroupFixture.WaitTimeout);
+
+        Assert.Equal(4345, Assert.Single(log.Lines).Id);
     }
 
     private sealed class HostingListener() : DiagnosticListener("Microsoft.Extensions.Hosting")

@@ -60,13 +60,14 @@ public static class ClusterRules
             return Invalid(problem);
         if (report.Instance.Length is 0 or > Limits.LabelBytesMax || report.Labels.Count > ReportedLabelsMax || report.Checked.Count > ReportedChecksMax
             || report.Releases.Count > ReportedChecksMax || report.Checked.Any(one => one.Unhealthy.Count > ReportedChecksMax)
-            || report.InvalidOptions.Count > ReportedChecksMax || report.FeatureFlags.Count > MaxReportedFlags
+            || report.InvalidOptions.Count > ReportedChecksMax || report.FeatureFlags.Count > MaxReportedFlags || report.Flags?.States.Count > MaxReportedFlags
             || report.Checked.Any(one => one.KeyUses.Length > MaxKeyUses || !ValidationRules.AreValid(one.Sources)))
         {
             return Invalid("The report has a missing or overlong instance ID, or too many labels, checks or rollouts.");
         }
         IEnumerable<string> texts =
-            [report.Instance, report.Name, .. report.Labels, .. report.InvalidOptions, .. report.FeatureFlags,
+            [report.Instance, report.Name, .. report.Labels, .. report.InvalidOptions, .. report.FeatureFlags, report.Flags?.LaterListSource ?? "",
+                .. report.Flags?.States.SelectMany(flag => new[] { flag.Id, flag.Source, flag.LaterSource }) ?? [],
                 .. report.Checked.SelectMany(one => one.Unhealthy.Prepend(one.Id)), .. report.Releases.SelectMany(one => new[] { one.Id, one.Key })];
         return texts.Select(ResourceName.LabelProblem).FirstOrDefault(found => found is not null) is { } label
             ? Invalid(label)

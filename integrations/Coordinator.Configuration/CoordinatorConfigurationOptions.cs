@@ -63,7 +63,8 @@ public sealed class CoordinatorConfigurationOptions
     /// Coordinator is unavailable.
     /// </summary>
     /// <remarks>
-    /// The file contains the values as plain text and is readable only by its owner. Each prefix needs its own file.
+    /// The file contains the values as plain text and is readable only by its owner. If several sources of one
+    /// configuration have the same path, each source after the first writes its own file in the same folder.
     /// </remarks>
     /// <value>The default is <see langword="null"/>, which disables the local copy.</value>
     public string? CacheFile { get; set; }

@@ -66,6 +66,7 @@ internal static class CommandLineApplication
             LockInspectionCommands.Why(), LockInspectionCommands.Holders(), LockHistoryCommand.Build(),
             LockInspectionCommands.RequestRelease(), LockInspectionCommands.ForceRelease(), ConfigCommands.Build(), ClusterCommands.Status(),
             ClusterCommands.Sessions(),
+            FlagCommands.Build(),
             PeerCommands.Build(), ClusterCommands.TransferLeader(), ClusterCommands.ConfirmUpgrade(),
             EndGracePeriodCommand.Build(), OperatorCommands.Snapshot(), OperatorCommands.Recover(),
             OperatorCommands.Certificates(), AccessCommands.Build(),

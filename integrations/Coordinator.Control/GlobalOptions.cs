@@ -72,7 +72,7 @@ internal static class GlobalOptions
         // A snapshot is read directly from the tables.
         if (command == "save")
             return null;
-        bool isConfig = parsed.CommandResult.Parent is CommandResult { Command.Name: "config" };
+        bool isConfig = parsed.CommandResult.Parent is CommandResult { Command.Name: "config" or FlagCommands.Name };
         CoordctlOfflineSecretPolicy secrets =
             new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
             {

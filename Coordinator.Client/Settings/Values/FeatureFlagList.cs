@@ -14,6 +14,7 @@ internal sealed class FeatureFlagList
     public const string Section = "feature_management";
     public const string Path = $"{Section}:feature_flags";
     public const string Id = "id";
+    public const string Enabled = "enabled";
 
     /// <summary>The section of the earlier schema. A flag in the list takes precedence over a flag there.</summary>
     public const string EarlierSection = "FeatureManagement";
@@ -45,6 +46,9 @@ internal sealed class FeatureFlagList
     public static IEnumerable<string> InOrder(IEnumerable<string> names) =>
         names.OrderBy(name => PositionOf(name) ?? long.MaxValue).ThenBy(name => name, StringComparer.OrdinalIgnoreCase);
 
+    /// <summary>Returns a segment of a key that stands for an ID and is not a position.</summary>
+    public static string NameFor(string id) => IsUsable(id) ? id : "~" + string.Concat(id.Select(c => char.IsAsciiLetterOrDigit(c) ? $"{c}" : $"~{(int)c:X4}"));
+
     public string? IdOf(string name) => _settings.GetValueOrDefault($"{_path}:{name}:{Id}") is { Length: > 0 } id ? id : null;
 
     /// <summary>Returns the path of the definition that is in effect, or null.</summary>
@@ -55,7 +59,7 @@ internal sealed class FeatureFlagList
     {
         if (_names.TryGetValue(id, out string? name) && IsUsable(name))
             return SettingPath.Join(_path, name);
-        name = IsUsable(id) ? id : "~" + string.Concat(id.Select(c => char.IsAsciiLetterOrDigit(c) ? $"{c}" : $"~{(int)c:X4}"));
+        name = NameFor(id);
         while (IdOf(name) is not null)
             name += "~";
         return SettingPath.Join(_path, name);

@@ -135,6 +135,8 @@ internal static class AccessMatrix
         ["POST /v1/releases/publish"] = Read,
         ["POST /v1/releases/drop"] = Read,
         ["GET /v1/instances"] = Read,
+        ["GET /v1/flags"] = Read,
+        ["POST /v1/flags/switch"] = OperatorAlone,
 
         ["GET /v1/access"] = Administer,
         ["PUT /v1/access"] = Administer,
@@ -171,6 +173,7 @@ internal static class AccessMatrix
         "POST /v1/txn" => $$"""{"then":[{"get":"{{target.Name}}"}]}""",
         "POST /v1/releases" => $$"""{"prefix":"{{target.Prefix}}","unchecked":true,"changes":[{"put":"{{target.Name}}","value":"1"}]}""",
         "POST /v1/releases/publish" or "POST /v1/releases/drop" => $$"""{"prefix":"{{target.Prefix}}none/"}""",
+        "POST /v1/flags/switch" => $$"""{"prefix":"{{target.Prefix}}","id":"Search"}""",
         "POST /v1/config/rollback" => $$"""{"prefix":"{{target.Prefix}}","revision":1}""",
         "PUT /v1/access" => policy,
         _ => null,

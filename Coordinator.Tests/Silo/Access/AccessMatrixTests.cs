@@ -187,7 +187,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
         string body = AccessMatrix.BodyOf(route, target, Policy) ?? WithIds(valid, target);
         if (parts[0] != "GET" && !route.Contains("/config/{name}", StringComparison.Ordinal))
             return SendAsync(role, parts[0], path, body);
-        string query = parts[1] is "/v1/config" or "/v1/config-history" or "/v1/locks" or "/v1/semaphores" or "/v1/elections" or "/v1/leases"
+        string query = parts[1] is "/v1/config" or "/v1/config-history" or "/v1/locks" or "/v1/semaphores" or "/v1/elections" or "/v1/leases" or "/v1/flags"
             or "/v1/releases" or "/v1/instances" or "/v1/holdings" or "/v1/holdings/past" or "/v1/keys" or "/v1/jobs" or "/v1/job-failures" or "/v1/partitions"
             ? $"?prefix={target.Prefix}"
             : parts[1].EndsWith("/wait", StringComparison.Ordinal) ? "?requestId=1"

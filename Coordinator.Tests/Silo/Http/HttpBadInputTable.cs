@@ -51,7 +51,10 @@ internal static class HttpBadInputTable
 
     /// <summary>The routes for which one HTTP request causes more than one request to the Raft group.</summary>
     public static readonly IReadOnlyList<string> AskSeveralTimes =
-        ["POST /v1/releases", "POST /v1/releases/drop", "GET /v1/instances", "POST /v1/config/rollback", "POST /v1/config-history/erase"];
+    [
+        "POST /v1/releases", "POST /v1/releases/drop", "GET /v1/instances", "POST /v1/config/rollback", "POST /v1/config-history/erase",
+        "GET /v1/flags", "POST /v1/flags/switch",
+    ];
 
     public static readonly IReadOnlyDictionary<string, RouteInput> Routes = new Dictionary<string, RouteInput>
     {
@@ -65,6 +68,9 @@ internal static class HttpBadInputTable
             [Prefix("prefix"), Flag("unchecked"), Seconds("checkSeconds", ErrorCode.InvalidRequest, 300)]),
         ["POST /v1/releases/drop"] = new("""{"prefix":"a/"}""", [Prefix("prefix")]),
         ["GET /v1/instances"] = new("{}", [Prefix("prefix")]),
+        ["GET /v1/flags"] = new("{}", [Prefix("prefix")]),
+        ["POST /v1/flags/switch"] = new("""{"prefix":"a/","id":"Search"}""", [Prefix("prefix"), Word("state")],
+            ("""{"prefix":"a/"}""", ErrorCode.InvalidRequest), ("""{"prefix":"a/","id":"a:b"}""", ErrorCode.InvalidRequest)),
         ["GET /v1/sessions"] = new("{}", [.. Page, Id("after"), Text]),
         ["POST /v1/sessions"] = new("""{"ttlSeconds":10}""",
             [Seconds("ttlSeconds", ErrorCode.InvalidTtl, 86400, missing: ErrorCode.InvalidTtl), Label("metadata"), Uuid("nonce")],

@@ -67,6 +67,9 @@ internal static class SettingPath
             yield return parent;
     }
 
+    public static bool IsAtOrBelow(string path, string section) =>
+        path.StartsWith(section, StringComparison.OrdinalIgnoreCase) && (path.Length == section.Length || path[section.Length] == ':');
+
     public static int Depth(string path) => path.Length == 0 ? 0 : path.AsSpan().Count(':') + 1;
 
     /// <summary>Returns the key for a new setting, using the same separator as the prefix.</summary>

@@ -98,6 +98,8 @@ public sealed class InstanceTable
             .ToLookup(instance => !instance.IsMissing || nowMs - instance.DueMs < find.WaitedMs, instance => instance.Report);
         if (find.FeatureFlags)
             return WithFeatureFlags(response, [.. byIsRunning[true].Where(report => report.Prefix == find.Prefix)]);
+        if (find.FlagStates)
+            return WithFlagStates(response, byIsRunning, find);
         response.Unknown.AddRange(find.Instances.Where(id => !_instances.TryGetValue(id, out Instance? known) || nowMs - known.DueMs >= MissingRetentionMs));
         response.Summaries.AddRange(Summarize(byIsRunning[true], find));
         response.Missing.AddRange(Summarize(byIsRunning[false], find));
@@ -118,6 +120,16 @@ public sealed class InstanceTable
         return response;
     }
 
+    private static InstanceReports WithFlagStates(InstanceReports response, ILookup<bool, ReportInstance> byIsRunning, FindInstances find)
+    {
+        HashSet<string> ids = new(find.FlagIds, StringComparer.OrdinalIgnoreCase);
+        response.Summaries.AddRange(FeatureFlagSummarizer.Summarize(byIsRunning[true].Where(report => report.Prefix == find.Prefix), ids, NamesMaxOf(find)));
+        response.Missing.AddRange(Summarize(byIsRunning[false].Where(report => report.Prefix == find.Prefix), find));
+        return response;
+    }
+
+    private static int NamesMaxOf(FindInstances find) => find.NamesMax > 0 ? find.NamesMax : MaxNames;
+
     private static IEnumerable<InstanceSummary> Summarize(IEnumerable<ReportInstance> reports, FindInstances find) => reports
         .GroupBy(report => SummaryOf(report, find.Check))
         // The limit must not cut off a rejection or a missing response, however many other reports there are.
@@ -127,7 +139,7 @@ public sealed class InstanceTable
         .Select(same =>
         {
             same.Key.Count = same.Count();
-            same.Key.Names.AddRange(same.Select(report => report.Name).Order(StringComparer.Ordinal).Take(find.NamesMax > 0 ? find.NamesMax : MaxNames));
+            same.Key.Names.AddRange(same.Select(report => report.Name).Order(StringComparer.Ordinal).Take(NamesMaxOf(find)));
             return same.Key;
         });
 

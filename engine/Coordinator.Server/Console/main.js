@@ -14,6 +14,7 @@ import { accessView } from './views/access.js';
 import { configView } from './views/config.js';
 import { failuresView } from './views/failures.js';
 import { findView } from './views/find.js';
+import { flagsView } from './views/flags.js';
 import { groupView } from './views/group.js';
 import { heldView } from './views/held.js';
 import { historyView } from './views/history.js';
@@ -43,6 +44,7 @@ const views = {
   failures: () => failuresView,
   config: () => configView,
   releases: () => rolloutsView,
+  flags: () => flagsView,
   key: () => keyView,
   history: () => historyView,
   log: () => logView,

@@ -21,7 +21,8 @@ internal static class AzureFlagSelector
         {
             return settings;
         }
-        FeatureFlagInventory known = await ReadAsync(new ClientRolloutStore(configuration), prefix, cancellationToken).ConfigureAwait(false);
+        FeatureFlagInventory known =
+            await FeatureFlagInventory.ReadAsync(new ClientRolloutStore(configuration), prefix, isOffline: false, cancellationToken).ConfigureAwait(false);
         // Deleting a stored list reveals the flags of the application's other sources.
         bool revealsFlags = options.DeleteOmittedKeys && known.Settings.IsWhole(FeatureFlagList.Path);
         List<JsonObject> selected = [];
@@ -44,18 +45,5 @@ internal static class AzureFlagSelector
         if (selected.Count > 0)
             result.Add(FeatureFlagConverter.ListOf(list.Path, selected));
         return result;
-    }
-
-    private static async Task<FeatureFlagInventory> ReadAsync(ClientRolloutStore store, string prefix, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await FeatureFlagInventory.ReadAsync(store, prefix, isOffline: false, cancellationToken).ConfigureAwait(false);
-        }
-        // No instance runs, or the cluster is too old to list instances.
-        catch (CoordinatorException e) when (e.Code is Contracts.ErrorCode.ReleaseNotChecked or Contracts.ErrorCode.MemberNotUpgraded)
-        {
-            return await FeatureFlagInventory.ReadAsync(store, prefix, isOffline: true, cancellationToken).ConfigureAwait(false);
-        }
     }
 }

@@ -18,9 +18,12 @@ internal static class FeatureFlagConverter
     /// <remarks>An item of a JSON list replaces its flag. Any other setting changes only a part of a flag.</remarks>
     /// <param name="idOf">Returns the ID for a child that specifies none, or null.</param>
     /// <param name="storedFlag">Returns the current definition for an ID, or null.</param>
+    /// <param name="replaced">Receives the IDs of the flags that an item of a JSON list replaces.</param>
+    /// <param name="isWholeFile">Whether numbered variables are complete items too.</param>
     /// <returns>The definitions by ID, or null if a setting belongs to no known flag.</returns>
     public static OrderedDictionary<string, JsonObject>? ToFlags(
-        string list, IEnumerable<Setting> settings, Func<string, string?> idOf, Func<string, JsonNode?> storedFlag)
+        string list, IEnumerable<Setting> settings, Func<string, string?> idOf, Func<string, JsonNode?> storedFlag, ISet<string>? replaced = null,
+        bool isWholeFile = false)
     {
         SettingsJsonBuilder tree = new();
         bool isList = false;
@@ -43,6 +46,8 @@ internal static class FeatureFlagConverter
             merged.Put("", IdOf(flag) is null ? flags.GetValueOrDefault(id) ?? storedFlag(id) : isList ? null : storedFlag(id));
             merged.Put("", flag);
             flags[id] = merged.ToJson();
+            if (IdOf(flag) is not null && (isList || (isWholeFile && FeatureFlagList.PositionOf(name) is not null)))
+                replaced?.Add(id);
         }
         return flags;
     }
@@ -50,7 +55,7 @@ internal static class FeatureFlagConverter
     /// <summary>Replaces the flags that are stored by ID with a list of the flags that are in effect.</summary>
     public static IEnumerable<Setting> ToLists(IEnumerable<Setting> settings) => ByList(settings).SelectMany(same =>
         same.Key is { } list && same.Any(setting => setting.Path.Length > list.Length) && ToFlags(list, same, _ => null, _ => null) is { } flags
-            ? [ListOf(list, flags.Values)]
+            ? [ListOf(list, flags.Values.Select(FeatureFlagBlanks.Remove))]
             : same.AsEnumerable());
 
     /// <summary>Replaces each list with one that also has the other flags of the earlier lists.</summary>
@@ -72,7 +77,12 @@ internal static class FeatureFlagConverter
 
     /// <summary>Returns the paths that an import of a setting writes.</summary>
     public static IEnumerable<string> PathsOf(Setting setting) =>
-        FlagsIn(setting)?.Keys.Select(new FeatureFlagList([], setting.Path).PathFor) ?? [setting.Path];
+        FlagsIn(setting)?.Keys.Select(new FeatureFlagList(new MergedSettings(), setting.Path).PathFor) ?? [setting.Path];
+
+    /// <summary>Returns the IDs of the flags that some settings define in the top-level list.</summary>
+    public static IEnumerable<string> IdsIn(IEnumerable<Setting> settings) =>
+        ToFlags(FeatureFlagList.Path, ByList(settings)[FeatureFlagList.Path], name => FeatureFlagList.PositionOf(name) is null ? name : null, _ => null)?.Keys
+        ?? Enumerable.Empty<string>();
 
     /// <summary>Combines the stored keys that contribute to a list.</summary>
     public static SettingsJsonBuilder ReadStored(string list, IEnumerable<ConfigEntry> entries, string prefix)

@@ -42,6 +42,12 @@ internal sealed class ImportPlan
     // The paths of the feature flags that the file replaces. A JSON value in a parent key would add to them.
     private readonly HashSet<string> _flags = new(StringComparer.OrdinalIgnoreCase);
 
+    // The paths of the flags under FeatureManagement whose whole list of conditions the file defines.
+    private readonly HashSet<string> _conditional = new(StringComparer.OrdinalIgnoreCase);
+
+    // The paths of the flags under FeatureManagement that keep or get an empty value.
+    private readonly HashSet<string> _blank = new(StringComparer.OrdinalIgnoreCase);
+
     // The paths that have stored keys below them.
     private readonly HashSet<string> _sections = new(StringComparer.OrdinalIgnoreCase);
     private readonly Lazy<MergedSettings> _inEffect;
@@ -92,12 +98,14 @@ internal sealed class ImportPlan
             if (!plan._imported.Add(SettingPath.Of(setting.Path)))
                 throw new ArgumentException($"The setting \"{setting.Path}\" appears more than once.", nameof(settings));
         }
+        plan.HideEarlierSwitches(settings);
         foreach (Setting setting in settings)
             plan.Import(setting);
         plan.DeleteRest();
         plan.DeleteSwitches();
         plan.RemoveFromParents(plan._flags, _ => true);
         plan.CheckKept();
+        plan.RewritePlaintextSecrets();
         return plan;
     }
 
@@ -157,7 +165,8 @@ internal sealed class ImportPlan
         JsonNode? value = setting.IsJson ? JsonSettingsFormat.ToNode(setting) : null;
         if (value is JsonArray)
         {
-            if (!_deletesOthers && IsInEffect(path, setting.Value))
+            // The empty list in the key of a flag hides the conditions that a parent key defines.
+            if (!_deletesOthers && !IsAtOrBelow(path, _conditional) && IsInEffect(path, setting.Value))
             {
                 Keep(path);
                 return;
@@ -207,9 +216,10 @@ internal sealed class ImportPlan
     {
         FeatureFlagList stored = new(_inEffect.Value, list);
         SettingsJsonBuilder definitions = FeatureFlagConverter.ReadStored(list, _present.Values, _prefix);
+        HashSet<string> complete = new(StringComparer.OrdinalIgnoreCase);
         OrderedDictionary<string, JsonObject>? flags = FeatureFlagConverter.ToFlags(
             list, settings, name => FeatureFlagList.PositionOf(name) is null ? stored.IdOf(name) ?? name : null,
-            id => !_deletesOthers && stored.Find(id) is { } path ? definitions.Find(path) : null);
+            id => !_deletesOthers && stored.Find(id) is { } path ? definitions.Find(path) : null, complete, isWholeFile: _deletesOthers);
         if (flags is null)
             return false;
         // Deleting a stored list would reveal the flags of earlier sources, which an unchanged file must not do.
@@ -219,16 +229,84 @@ internal sealed class ImportPlan
             _imported.UnionWith(_keys.Keys.Where(path => IsAtOrBelow(path, _kept)));
             return true;
         }
-        foreach ((string id, JsonObject flag) in flags)
+        foreach (string id in flags.Keys)
         {
             if (!_deletesOthers && IsUnchanged(id))
                 Keep(stored.Find(id)!);
             else
-                ReplaceFlag(new Setting(stored.PathFor(id), JsonSettingsFormat.ToText(flag), IsJson: true));
+                ReplaceFlag(new Setting(stored.PathFor(id), JsonSettingsFormat.ToText(ToStored(id)), IsJson: true));
         }
         return true;
 
-        bool IsUnchanged(string id) => stored.Find(id) is { } path && IsInEffect(path, JsonSettingsFormat.ToText(flags[id]));
+        JsonObject ToStored(string id) => complete.Contains(id) ? FeatureFlagBlanks.Add(flags[id]) : flags[id];
+
+        // A stored list already hides all fields of earlier sources, so its flags need no empty values.
+        bool IsUnchanged(string id) => stored.Find(id) is { } path
+            && (IsInEffect(path, JsonSettingsFormat.ToText(ToStored(id))) || (_inEffect.Value.IsWhole(path) && IsSameWithoutBlanks(path, flags[id])));
+
+        bool IsSameWithoutBlanks(string path, JsonObject flag) => definitions.Find(path) is JsonObject present
+            && Flatten(FeatureFlagBlanks.Remove(present)).SetEquals(Flatten(FeatureFlagBlanks.Remove(flag)));
+    }
+
+    private static HashSet<(string Path, string? Value)> Flatten(JsonObject flag) =>
+        [.. JsonFlattener.Flatten("", JsonSettingsFormat.ToText(flag), out _).Select(setting => (setting.Key.ToUpperInvariant(), setting.Value))];
+
+    /// <summary>
+    /// Stores an empty value for each flag under FeatureManagement that gets conditions. An earlier source could
+    /// otherwise turn the flag on for all users with a plain true.
+    /// </summary>
+    /// <remarks>
+    /// An empty list also hides the flag's other fields, whereas null lets variables change single fields.
+    /// </remarks>
+    private void HideEarlierSwitches(IReadOnlyList<Setting> settings)
+    {
+        foreach (IGrouping<string?, Setting> same in settings.GroupBy(setting => FeatureFlagConventions.FlagOf(SettingPath.Of(setting.Path)),
+            StringComparer.OrdinalIgnoreCase))
+        {
+            if (same.Key is not { } flag || !IsInEarlierSection(flag) || _imported.Contains(flag))
+                continue;
+
+            List<ConfigEntry> present = _keys.GetValueOrDefault(flag) ?? [];
+            JsonNode? stored = present is [.., var last] ? SettingsTransferExtensions.ToNodeOrNull(last) : null;
+            bool hasList = same.Any(setting => SettingPath.Depth(SettingPath.Of(setting.Path)) == SettingPath.Depth(flag) + 1);
+            // Variables change a stored definition, unless the file is all that is stored.
+            if (!hasList && !_deletesOthers && stored is JsonObject)
+                continue;
+
+            _blank.Add(flag);
+            _deleted.UnionWith(present.SkipLast(1).Select(entry => entry.Key));
+            if (hasList)
+            {
+                _conditional.Add(flag);
+                _replaced.Add(flag);
+            }
+
+            Setting blank = new(flag, hasList || stored is JsonArray ? "[]" : "null", IsJson: true);
+            if (present is [.., var current] && SettingsTransferExtensions.IsSame(current, blank))
+                _unchanged.Add(current);
+            else
+                _written.Add(present.LastOrDefault()?.Key ?? Setting.ToKey(_prefix, blank), blank);
+        }
+    }
+
+    private bool IsInEarlierSection(string flag) =>
+        SettingPath.Split(SettingPath.Of(_prefix) + flag) is [.., var section, _]
+        && section.Equals(FeatureFlagList.EarlierSection, StringComparison.OrdinalIgnoreCase);
+
+    /// <summary>
+    /// Writes the secrets again that match the file but are stored as plaintext, which encrypts them.
+    /// </summary>
+    private void RewritePlaintextSecrets()
+    {
+        foreach (ConfigEntry entry in _unchanged.Where(entry => entry.NeedsEncryption && !_deleted.Contains(entry.Key)).DistinctBy(entry => entry.Key))
+        {
+            string path = SettingPath.Of(entry.Key, _prefix);
+            // A write of another spelling would take precedence over the key that is in effect.
+            if (_written.ContainsKey(entry.Key) || _keys[path][^1] != entry || SettingsTransferExtensions.ToSetting(path, entry) is not { } same)
+                continue;
+            _written.Add(entry.Key, same);
+            _same = Math.Max(0, _same - 1);
+        }
     }
 
     private void ReplaceFlag(Setting flag)
@@ -267,7 +345,7 @@ internal sealed class ImportPlan
 
     private void DeleteRest()
     {
-        foreach ((string path, List<ConfigEntry> same) in _keys.Where(pair => !_imported.Contains(pair.Key)))
+        foreach ((string path, List<ConfigEntry> same) in _keys.Where(pair => !_imported.Contains(pair.Key) && !_blank.Contains(pair.Key)))
         {
             // Delete the child keys of a value that the file replaces as a whole, because they would otherwise keep
             // overriding parts of the new value.
@@ -284,7 +362,8 @@ internal sealed class ImportPlan
     {
         HashSet<string> flags = new(
             _imported.Select(FeatureFlagConventions.FlagOf).OfType<string>().Where(flag => !_imported.Contains(flag)), StringComparer.OrdinalIgnoreCase);
-        _deleted.UnionWith(flags.SelectMany(flag => _keys.GetValueOrDefault(flag) ?? []).Where(SettingsByKeyIndex.IsSwitch).Select(entry => entry.Key));
+        _deleted.UnionWith(flags.Where(flag => !_blank.Contains(flag)).SelectMany(flag => _keys.GetValueOrDefault(flag) ?? [])
+            .Where(SettingsByKeyIndex.IsSwitch).Select(entry => entry.Key));
         RemoveFromParents(flags, value => value is JsonValue && FeatureFlagConventions.IsSwitch(value.ToString()));
     }
 
@@ -314,7 +393,7 @@ internal sealed class ImportPlan
     {
         IDictionary<string, string?> wanted = JsonFlattener.Flatten(path, list, out _);
         MergedSettings present = _inEffect.Value;
-        return present.CountFrom(path) == wanted.Count
+        return present.PathsFrom(path).Count() == wanted.Count
             && wanted.All(setting => present.TryGetValue(setting.Key, out string? value) && value == setting.Value);
     }
 

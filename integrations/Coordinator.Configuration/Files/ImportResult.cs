@@ -20,6 +20,9 @@ public sealed record ImportResult(IReadOnlyList<string> Written, IReadOnlyList<s
     /// Gets the result of the validation by the application's instances, or <see langword="null"/> if none was asked.
     /// </summary>
     public ReleaseCheck? Check { get; internal init; }
+
+    /// <summary>The revision of the last transaction, or 0 if nothing was written.</summary>
+    internal long Revision { get; init; }
 }
 
 /// <summary>The change that an import makes to one key.</summary>

@@ -28,7 +28,7 @@ internal static class JsonSettingsFormat
             if (ThirdPartyExportReader.Read(document.RootElement) is { } exported)
                 return Unique(exported);
             AzureExportReader.RejectReferences(document.RootElement);
-            return SettingsOf(document.RootElement);
+            return ThirdPartyExportReader.WarnIfSimilar(document.RootElement, SettingsOf(document.RootElement));
         }
         // Thrown for a string with an incomplete surrogate pair, such as "\ud83d".
         catch (InvalidOperationException e)

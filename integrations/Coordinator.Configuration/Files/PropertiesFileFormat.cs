@@ -16,6 +16,19 @@ internal static partial class PropertiesFileFormat
     /// <summary>Returns whether a text has the escapes of this format, and none of the syntax of .env files.</summary>
     public static bool IsRecognized(string text) => EscapedColon().IsMatch(text) && !EnvSyntax().IsMatch(text);
 
+    /// <summary>Warns if a text that was read as a .env file could be a .properties file with escapes.</summary>
+    public static IReadOnlyList<Setting> WarnOfKeptEscapes(string text, IReadOnlyList<Setting> variables)
+    {
+        if (EnvSyntax().IsMatch(text) || variables.FirstOrDefault(HasEscape) is not { } first)
+            return variables;
+
+        string warning = $"The text is read as a .env file, so {first.Path} keeps its backslashes. "
+            + "To decode them, import a file whose name ends with .properties. To confirm them, use a name that ends with .env.";
+        return new EnvFileSettings([.. variables.Select(one => ReferenceEquals(one, first) ? one with { Warning = warning } : one)]);
+
+        static bool HasEscape(Setting variable) => variable.Warning is null && KnownEscape().IsMatch($"{variable.Path}={variable.Value}");
+    }
+
     /// <summary>Parses the text. If a setting appears twice, the later line wins.</summary>
     public static IReadOnlyList<Setting> Parse(string text)
     {
@@ -86,6 +99,9 @@ internal static partial class PropertiesFileFormat
 
     [GeneratedRegex(@"\\(?:u[0-9A-Fa-f]{4}|.)")]
     private static partial Regex Escape();
+
+    [GeneratedRegex(@"\\(?:u[0-9A-Fa-f]{4}|[tnrf:=#! \\]|$)")]
+    private static partial Regex KnownEscape();
 
     [GeneratedRegex(@"(?<!\\)(?:\\\\)*\\[\w-[tnrfu]]")]
     private static partial Regex UnknownEscape();

@@ -47,7 +47,7 @@ public static class SettingsFile
         {
             if (IsJson(name, text))
                 return JsonSettingsFormat.Parse(text);
-            IReadOnlyList<Setting> variables = IsProperties(name, text) ? PropertiesFileFormat.Parse(text) : EnvFileFormat.Parse(text);
+            IReadOnlyList<Setting> variables = ParseVariables(name, text);
             AzureExportReader.RejectReferences(variables);
             return variables;
         }
@@ -78,6 +78,15 @@ public static class SettingsFile
             SettingsFormat.Env => EnvFileFormat.Format(settings),
             _ => throw new ArgumentOutOfRangeException(nameof(format), format, "The settings format is not supported."),
         };
+    }
+
+    private static IReadOnlyList<Setting> ParseVariables(string name, string text)
+    {
+        if (IsProperties(name, text))
+            return PropertiesFileFormat.Parse(text);
+
+        IReadOnlyList<Setting> variables = EnvFileFormat.Parse(text);
+        return IsEnv(name) ? variables : PropertiesFileFormat.WarnOfKeptEscapes(text, variables);
     }
 
     /// <summary>Returns whether the text starts a JSON list, as opposed to an INI section such as "[Shop]".</summary>

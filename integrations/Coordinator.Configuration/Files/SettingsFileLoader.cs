@@ -12,15 +12,18 @@ internal static class SettingsFileLoader
 
     /// <summary>Reads a stream to its end.</summary>
     /// <exception cref="FormatException">The stream is longer than <see cref="MaxBytes"/>.</exception>
-    public static byte[] Read(Stream input, string name)
+    public static byte[] Read(Stream input, string name) => TryRead(input, MaxBytes)
+        ?? throw new FormatException($"{name} is larger than {MaxBytes / Mebibyte} MiB, which is the limit for the memory of this process. Split the file.");
+
+    /// <summary>Reads a stream to its end, or returns null as soon as it exceeds a size.</summary>
+    public static byte[]? TryRead(Stream input, long max)
     {
-        long max = MaxBytes;
         using MemoryStream content = new();
         byte[] buffer = new byte[64 * 1024];
         while (input.Read(buffer) is > 0 and var count)
         {
             if (content.Length + count > max || (input.CanSeek && input.Length > max))
-                throw new FormatException($"{name} is larger than {max / Mebibyte} MiB, which is the limit for the memory of this process. Split the file.");
+                return null;
             content.Write(buffer, 0, count);
         }
         return content.ToArray();

@@ -73,7 +73,7 @@ internal sealed class SettingsImporter(CoordinatorConfiguration configuration, s
             IReadOnlyList<Step[]> batches = plan.Batches();
             if (await ExecuteAsync(batches, plan.Checks, result, cancellationToken).ConfigureAwait(false) is not var (last, written))
                 continue;
-            done = Join(done, written);
+            done = Join(done, written with { Revision = last });
             if (await IsWholeAsync(last, cancellationToken).ConfigureAwait(false))
                 return done;
         }
@@ -232,6 +232,7 @@ internal sealed class SettingsImporter(CoordinatorConfiguration configuration, s
             .Select(same => same.Last() with { Before = same.First().Before }).OrderBy(change => change.Key, StringComparer.Ordinal)],
         Transactions = former.Transactions + latest.Transactions,
         Check = latest.Check ?? former.Check,
+        Revision = Math.Max(former.Revision, latest.Revision),
     };
 
     private static IReadOnlyList<string> Union(IReadOnlyList<string> former, IReadOnlyList<string> latest) =>

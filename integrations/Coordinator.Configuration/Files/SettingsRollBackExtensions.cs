@@ -89,7 +89,7 @@ public static class SettingsRollBackExtensions
         Hidden(now, prefix).Except(Hidden(then, prefix));
 
     private static IEnumerable<string> Hidden(IReadOnlyList<ConfigEntry> entries, string prefix) =>
-        entries.Select(entry => entry.Key).Except(SettingsByKeyIndex.InEffect(entries, prefix).Select(entry => entry.Key));
+        MergedSettings.InOrder(entries, prefix).Select(entry => entry.Key).Except(SettingsByKeyIndex.InEffect(entries, prefix).Select(entry => entry.Key));
 
     /// <summary>Returns the key that is in effect for each setting, by path.</summary>
     private static Dictionary<string, string> Counting(IReadOnlyList<ConfigEntry> entries, string prefix) => MergedSettings.InOrder(entries, prefix)

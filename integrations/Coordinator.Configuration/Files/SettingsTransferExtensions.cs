@@ -16,7 +16,8 @@ public static class SettingsTransferExtensions
     /// <para>A setting that already exists under another spelling, such as "app/shop__currency", keeps its key.
     /// Unchanged settings are not written, other settings are kept by default, and a list replaces the whole stored
     /// list. A variable of a .env file, such as "Sizes__0", changes only the item that it names. The flags in
-    /// feature_management:feature_flags are stored by ID, so that other flags are kept.</para>
+    /// feature_management:feature_flags are stored by ID, so that other flags are kept. A flag is stored with empty
+    /// values that hide its fields in earlier configuration sources.</para>
     /// <para>Up to 128 changes are applied as one revision. If another client changes these settings concurrently, the
     /// import restarts. On success, all settings had the imported values at one point in time.</para>
     /// </remarks>
@@ -145,6 +146,15 @@ public static class SettingsTransferExtensions
     internal static bool IsSame(ConfigEntry entry, Setting setting) => ToStored(setting) is var stored
         && ParsedConfigEntry.IsJson(entry.ContentType) == stored.IsJson
         && entry.Value.Span.SequenceEqual(Encoding.UTF8.GetBytes(stored.Value));
+
+    /// <summary>Returns a setting that stores the same value again, or null if the value is not text.</summary>
+    internal static Setting? ToSetting(string path, ConfigEntry entry)
+    {
+        if (TextDecoder.Decode(entry.Value.Span) is not { } text)
+            return null;
+        bool isJson = ParsedConfigEntry.IsJson(entry.ContentType) || ToNodeOrNull(entry) is JsonObject or JsonArray;
+        return new Setting(path, isJson ? text : TextDecoder.WithoutLineEnd(text), isJson);
+    }
 
     /// <summary>Parses the value as a JSON object. Returns null if it is not one.</summary>
     internal static JsonObject? ToObject(ConfigEntry entry) => ToNodeOrNull(entry) as JsonObject;

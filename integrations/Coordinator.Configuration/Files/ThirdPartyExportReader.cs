@@ -13,7 +13,9 @@ internal static class ThirdPartyExportReader
     {
         // Only Consul exports have flags.
         JsonValueKind.Array when ArePairs(root) => Has(root[0], "flags") ? OfStore(root, isKeyEncoded: false) : AzureExportReader.Read(root),
-        JsonValueKind.Object when IsKeyValueSet(root) => AzureExportReader.Read(root.GetProperty("items")),
+        JsonValueKind.Object when IsKeyValueSet(root) => WithWarning(
+            AzureExportReader.Read(root.GetProperty("items")),
+            UnknownMembersOf(root) is { Length: > 0 } unknown ? $"The file is read as an Azure export, so its members {unknown} are ignored." : null),
         JsonValueKind.Object when Has(root, "header") && root.TryGetProperty("kvs", out JsonElement keys) && keys.ValueKind == JsonValueKind.Array =>
             OfStore(keys, isKeyEncoded: true),
         JsonValueKind.Object when Has(root, "apiVersion") => OfResource(root, TextOf(root, "kind")),
@@ -34,14 +36,42 @@ internal static class ThirdPartyExportReader
         NameOf(item) is not null && item.TryGetProperty("value", out JsonElement value) && value.ValueKind is JsonValueKind.String or JsonValueKind.Null);
 
     /// <summary>
-    /// Recognizes the KVSet profile of Azure App Configuration, in which an item's value is optional.
+    /// Recognizes the KVSet profile of Azure App Configuration, in which an item's value is optional. A file with
+    /// unknown members is such an export only if an item has a mark that ordinary settings lack.
     /// </summary>
-    private static bool IsKeyValueSet(JsonElement root) =>
-        root.EnumerateObject().All(member => member.Name is "items" or "etag" or "$schema")
-        && root.TryGetProperty("items", out JsonElement items) && items.ValueKind == JsonValueKind.Array && items.GetArrayLength() > 0
-        && items.EnumerateArray().All(item => TextOf(item, "key") is not null && item.EnumerateObject().All(member =>
-            member.Name is "key" or "label" or "content_type" or "tags" or "description" or "etag" or "locked" or "last_modified"
-            || (member.Name == "value" && member.Value.ValueKind is JsonValueKind.String or JsonValueKind.Null)));
+    private static bool IsKeyValueSet(JsonElement root) => KeyedItemsOf(root) is { Length: > 0 } items
+        && ((UnknownMembersOf(root).Length == 0 && items.All(HasOnlyAzureMembers)) || items.Any(IsMarkedByAzure));
+
+    /// <summary>
+    /// Returns the items of the list "items" if each has a key and no structured value, and else none.
+    /// </summary>
+    private static JsonElement[] KeyedItemsOf(JsonElement root)
+    {
+        if (root.ValueKind != JsonValueKind.Object || !root.TryGetProperty("items", out JsonElement items) || items.ValueKind != JsonValueKind.Array)
+            return [];
+        return items.EnumerateArray().All(item => TextOf(item, "key") is not null && HasTextValue(item)) ? [.. items.EnumerateArray()] : [];
+
+        static bool HasTextValue(JsonElement item) =>
+            !item.TryGetProperty("value", out JsonElement value) || value.ValueKind is JsonValueKind.String or JsonValueKind.Null;
+    }
+
+    private static bool HasOnlyAzureMembers(JsonElement item) => item.EnumerateObject()
+        .All(member => member.Name is "key" or "value" or "label" or "content_type" or "tags" or "description" or "etag" or "locked" or "last_modified");
+
+    private static bool IsMarkedByAzure(JsonElement item) => TextOf(item, "key")!.StartsWith(".appconfig.", StringComparison.Ordinal)
+        || (Has(item, "value") && (Has(item, "content_type") || (item.TryGetProperty("tags", out JsonElement tags) && tags.ValueKind == JsonValueKind.Object)));
+
+    private static string UnknownMembersOf(JsonElement root) =>
+        string.Join(", ", root.EnumerateObject().Where(member => member.Name is not ("items" or "etag" or "$schema")).Select(member => $"\"{member.Name}\""));
+
+    /// <summary>Warns if ordinary settings could also be an Azure export that has additional members.</summary>
+    public static IReadOnlyList<Setting> WarnIfSimilar(JsonElement root, IReadOnlyList<Setting> settings) =>
+        KeyedItemsOf(root) is { Length: > 0 } items && items.All(item => Has(item, "value") && HasOnlyAzureMembers(item))
+            ? WithWarning(settings, $"\"items\" is stored as a list. If the file is an Azure export, remove its members {UnknownMembersOf(root)}.")
+            : settings;
+
+    private static IReadOnlyList<Setting> WithWarning(IReadOnlyList<Setting> settings, string? warning) =>
+        warning is null ? settings : [.. settings.Select((setting, i) => i == 0 ? setting with { Warning = warning } : setting)];
 
     /// <summary>Reads a Kubernetes resource, or returns null if its kind holds no settings.</summary>
     private static Setting[]? OfResource(JsonElement resource, string? kind) => kind switch

@@ -73,4 +73,14 @@ internal static partial class ConfigurationProviderLogMessages
     [LoggerMessage(4343, LogLevel.Information,
         "Rollout {Release} of the settings under \"{Prefix}\" was published or dropped. The application now has the same settings as all other instances")]
     public static partial void ReleaseEnded(ILogger log, string release, string prefix);
+
+    [LoggerMessage(4344, LogLevel.Debug, "The cluster did not accept this instance's report on \"{Prefix}\". The report will be retried. {Reason}")]
+    public static partial void ReportNotAccepted(ILogger log, string prefix, string reason);
+
+    [LoggerMessage(4345, LogLevel.Warning,
+        "This instance's report on \"{Prefix}\" failed unexpectedly and will be retried. Until then, the instance might not validate changes")]
+    public static partial void ReportFailed(ILogger log, Exception fault, string prefix);
+
+    [LoggerMessage(4346, LogLevel.Warning, "The feature flags of the application's configuration sources could not be read. {Reason}")]
+    public static partial void FlagsNotRead(ILogger log, string reason);
 }

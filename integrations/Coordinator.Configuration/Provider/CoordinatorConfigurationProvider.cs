@@ -4,10 +4,10 @@ using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings.Flags;
 using Coordinator.Client.Telemetry;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 using DurationFormat = Coordinator.Contracts.DurationFormat;
 using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 
@@ -42,6 +42,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private readonly InstanceRolloutDriver _rollouts;
     private readonly InstanceExitReporter _exit;
     private readonly ScopedSettingsView _view;
+    private readonly FlagOverridePublisher _published;
     private readonly CancellationTokenSource _stopping = new();
 
     // This lock is held while _table is changed or merged into the published settings.
@@ -58,7 +59,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// </param>
     public CoordinatorConfigurationProvider(
         string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartupWaitBudget timeout,
-        InApplicationClusterAccessor? own = null)
+        InApplicationClusterAccessor? own, SettingsCacheFile? copy, EarlierSources earlier)
     {
         _own = own;
         _prefix = prefix;
@@ -71,11 +72,12 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _clientOptions = client;
         _client = new CoordinatorClient(client);
         _table = new SettingsByKeyIndex(prefix, _log);
-        _copy = options.CacheFile is null ? null : new SettingsCacheFile(options.CacheFile, prefix);
+        _copy = copy;
         _rollouts = new InstanceRolloutDriver(_client.Configuration, prefix, client.Labels, this, _log);
         _application = new SettingsChangeNotifier(Notify, _rollouts.FindSecrets, _log);
         _exit = new InstanceExitReporter(_rollouts, own, () => new CoordinatorClient(client));
         Data = new MergedSettings();
+        _published = new FlagOverridePublisher(this, earlier, settings => Data = settings, OnReload, _rollouts.ConfigurationChanged, _log);
         _view = new ScopedSettingsView(() => (MergedSettings)Data);
         _host = new HostBuildObserver(
             this, services => HostIntegrationServices.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this), Use,
@@ -84,6 +86,13 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
 
     /// <summary>The <see cref="DefaultSettingsTransport"/> that this provider owns, if any.</summary>
     public IDisposable? Transport { get; init; }
+
+    public string Prefix => _prefix;
+
+    public ScopedSettingsView View => _view;
+
+    /// <summary>The settings that the application currently sees.</summary>
+    public MergedSettings Current => (MergedSettings)Data;
 
     /// <summary>The revision up to which all changes have been applied.</summary>
     public long Revision => Interlocked.Read(ref _revision);
@@ -101,6 +110,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         {
             // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
             long revision = Task.Run(StartAsync).GetAwaiter().GetResult();
+            _rollouts.Applied(Revision, affectsFlags: false);
+            _published.Follow();
             _following = Task.Run(() => Task.WhenAll(FollowAsync(_own is { HasSeveralPeers: true } ? 0 : revision), FollowRolloutsAsync()));
             _exit.Watch();
             if (_own is null && revision > 0)
@@ -121,7 +132,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// </summary>
     public override bool TryGet(string key, out string? value) => _view.TryGet(key, out value);
 
-    public override void Set(string key, string? value) => ((MergedSettings)Data).Set(key, value);
+    public override void Set(string key, string? value) => _published.Set(key, value);
 
     /// <inheritdoc cref="TryGet"/>
     public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) => _view.ChildKeys(earlierKeys, parentPath);
@@ -129,6 +140,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     public void Dispose()
     {
         _host.Dispose();
+        _published.Dispose();
         if (_following is not null && !_stopping.IsCancellationRequested)
             _exit.End();
         _stopping.Cancel();
@@ -235,7 +247,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         if (copy is not null)
         {
             Use(copy);
-            ConfigurationProviderLogMessages.StartedFromCopy(_log, _prefix, copy.Revision, _options.CacheFile!, reason.Message);
+            ConfigurationProviderLogMessages.StartedFromCopy(_log, _prefix, copy.Revision, _copy!.Location, reason.Message);
             return;
         }
         if (!_options.Optional)
@@ -265,6 +277,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             _loggers.Use(loggers);
         ApplicationHostMonitor built = new(host, HostIntegrationServices.In(host, _view));
         _exit.Watch(built);
+        if (built.Configuration is IConfigurationRoot root)
+            _published.Follow(root);
         _rollouts.HostBuilt(built, _stopping.Token);
     }
 
@@ -273,7 +287,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _clusterId = copy.ClusterId;
         _table.Replace(copy.Entries);
         _revision = copy.Revision;
-        Data = Merge();
+        _published.Publish(Merge());
     }
 
     private async Task FollowRolloutsAsync()
@@ -344,7 +358,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         {
             long began = Stopwatch.GetTimestamp();
             long revision;
-            bool isChanged = false;
+            bool isChanged = false, affectsFlags = false;
             await _turn.WaitAsync().ConfigureAwait(false);
             try
             {
@@ -353,6 +367,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                 {
                     revision = updates.Current.Revision;
                     isChanged |= Take(updates.Current);
+                    affectsFlags |= updates.Current.Changes.Any(change => AffectsFlags(change.Key));
                     coming = updates.MoveNextAsync().AsTask();
                 }
                 while (coming is { IsCompletedSuccessfully: true, Result: true } && Stopwatch.GetElapsedTime(began) < MaxGathering);
@@ -366,9 +381,13 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             _rollouts.Changed();
             if (isChanged)
                 await _application.ReportAsync().ConfigureAwait(false);
+            _rollouts.Applied(revision, affectsFlags);
             yield return revision;
         }
     }
+
+    private static bool AffectsFlags(string key) => FeatureFlagInventory.PrefixOf(key) is not null
+        || SettingPath.PrefixBefore(key, FeatureFlagOverride.Folder) is not null;
 
     /// <summary>Reloads all settings.</summary>
     /// <returns>Their revision, or 0 if they cannot be used yet.</returns>
@@ -401,6 +420,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _rollouts.Changed();
         if (isChanged)
             await _application.ReportAsync().ConfigureAwait(false);
+        _rollouts.Applied(snapshot.Revision, affectsFlags: false);
         return snapshot.Revision;
     }
 
@@ -413,7 +433,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         int missing = ClusterReplacementDetector.CountMissing(_clusterId, _table.Entries, snapshot);
         if (missing == 0 || _own is { IsResettable: true })
             return false;
-        string restart = _options.CacheFile is { } copy ? $"delete {copy} and restart the application" : "restart the application";
+        string restart = _copy?.Location is { } copy ? $"delete {copy} and restart the application" : "restart the application";
         ConfigurationProviderLogMessages.AnotherCluster(_log, snapshot.ClusterId, _endpoints, missing, _prefix,
             $"If this is the correct cluster, import the settings into it, or {restart}. Otherwise, restart the previous cluster ({_clusterId}).");
         return true;
@@ -491,7 +511,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private void Renew(long revision)
     {
         Interlocked.Exchange(ref _revision, revision);
-        Data = Merge();
+        _published.Publish(Merge());
         Keep(revision);
     }
 
@@ -518,8 +538,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             if (latest is not null)
             {
                 // Start with the current entries, which replace unreadable values.
-                table = new SettingsByKeyIndex(_prefix, NullLogger.Instance);
-                table.Replace([.. _table.Entries]);
+                table = _table.Copy();
                 table.Replace(latest.Entries);
             }
             return new ConfigurationSourcePreview(_prefix, _view, table, _rollouts.ChangesAt(_revision), changes);

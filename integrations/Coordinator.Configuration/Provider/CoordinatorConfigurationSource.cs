@@ -10,15 +10,23 @@ namespace Coordinator.Configuration.Provider;
 /// </summary>
 internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorConfigurationOptions options) : IConfigurationSource
 {
+    // The provider of the latest build, which the sources after this one read feature flags from.
+    private CoordinatorConfigurationProvider? _built;
+
+    private (string Prefix, string ClientSection) Origin => (prefix, options.ClientSection);
+
+    private string? CachePath => options.CacheFile is { } file ? Path.GetFullPath(file) : null;
+
     public IConfigurationProvider Build(IConfigurationBuilder builder)
     {
+        List<IConfigurationProvider> earlier = builder is IConfigurationRoot root ? [.. LayeredSettings.ProvidersOf(root).TakeWhile(one => one != _built)] : [];
         CoordinatorClientOptions client = new();
         // If the application hosts its own cluster, use that cluster. A custom ClientSection overrides this and selects
         // the cluster that is configured in that section.
         InApplicationClusterAccessor? own = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection
             ? InApplicationClusterAccessor.Of(builder)
             : null;
-        IReadOnlyList<string> problems = own is null ? ReadSection(builder, client) : [];
+        IReadOnlyList<string> problems = own is null ? ReadSection(builder, client, earlier) : [];
         if (own is not null && builder is IConfiguration ofOwn)
             client.Labels = ofOwn.GetSection(options.ClientSection)[nameof(CoordinatorClientOptions.Labels)];
         if (problems.Count > 0)
@@ -37,10 +45,35 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         IDisposable? transport = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection
             ? DefaultSettingsTransport.TryConnect(builder, client)
             : null;
-        return new CoordinatorConfigurationProvider(prefix, options, client, StartupWaitBudget.Of(builder), own) { Transport = transport };
+        EarlierSources sources = new(earlier) { Root = builder as IConfigurationRoot };
+        return _built = new(prefix, options, client, StartupWaitBudget.Of(builder), own, CacheFileIn(builder), sources) { Transport = transport };
     }
 
-    private IReadOnlyList<string> ReadSection(IConfigurationBuilder builder, CoordinatorClientOptions client)
+    /// <summary>
+    /// Selects the cache file. Of several sources with the same path, only the first one writes to it.
+    /// </summary>
+    private SettingsCacheFile? CacheFileIn(IConfigurationBuilder builder)
+    {
+        if (CachePath is not { } path)
+            return null;
+
+        // Paths that differ only in case are the same file on Windows and macOS.
+        StringComparison comparison = OperatingSystem.IsLinux() ? StringComparison.Ordinal : StringComparison.OrdinalIgnoreCase;
+        CoordinatorConfigurationSource first = builder.Sources.OfType<CoordinatorConfigurationSource>()
+            .FirstOrDefault(source => path.Equals(source.CachePath, comparison)) ?? this;
+        string separate = SettingsCacheFile.SeparatePath(path, prefix, options.ClientSection);
+        if (first.Origin == Origin)
+            return new SettingsCacheFile(path, prefix, formerPath: separate);
+
+        // With the same prefix, the shared file could be a copy from the other source's cluster.
+        return new SettingsCacheFile(separate, prefix, formerPath: first.Origin.Prefix == prefix ? null : path);
+    }
+
+    /// <summary>Reads the client's options from the earlier sources.</summary>
+    /// <param name="flags">
+    /// Receives the feature flags of the earlier sources if the builder does not expose them.
+    /// </param>
+    private IReadOnlyList<string> ReadSection(IConfigurationBuilder builder, CoordinatorClientOptions client, List<IConfigurationProvider> flags)
     {
         // The builder of a .NET host (ConfigurationManager) is also an IConfiguration, so the earlier sources can be
         // read from it directly.
@@ -66,6 +99,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         try
         {
             using ConfigurationRoot before = (ConfigurationRoot)earlier.Build();
+            flags.AddRange(FlagsOf(builder, new Queue<IConfigurationProvider>(before.Providers)));
             return OptionsBinder.BindClient(before.GetSection(options.ClientSection), client, before);
         }
         finally
@@ -75,6 +109,13 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
                 source.Stream = new MemoryStream(content);
         }
     }
+
+    /// <summary>Returns a provider for the feature flags of each earlier source, in order.</summary>
+    /// <param name="others">The temporary providers of the sources that are not Coordinator's.</param>
+    private IEnumerable<IConfigurationProvider> FlagsOf(IConfigurationBuilder builder, Queue<IConfigurationProvider> others) => builder.Sources
+        .TakeWhile(source => source != this)
+        .Select(source => source is CoordinatorConfigurationSource coordinator ? coordinator._built : EarlierSources.CopyFlags(others.Dequeue()))
+        .OfType<IConfigurationProvider>();
 
     private static byte[] Buffer(StreamConfigurationSource source)
     {

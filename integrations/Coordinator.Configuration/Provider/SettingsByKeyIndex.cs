@@ -3,6 +3,7 @@ using Coordinator.Client;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
 using Coordinator.Client.Settings;
+using Coordinator.Client.Settings.Flags;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -12,7 +13,8 @@ namespace Coordinator.Configuration.Provider;
 /// All keys under a prefix, and the settings that they produce. If two keys define the same setting, the key with the
 /// deeper path wins. At equal depth, the key that was written last wins. This type is not thread-safe.
 /// </summary>
-internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
+/// <param name="cache">Limits the memory of expanded JSON values. The default is the cache of the process.</param>
+internal sealed class SettingsByKeyIndex(string prefix, ILogger log, ExpandedDocumentCache? cache = null)
 {
     /// <summary>
     /// The maximum size, in bytes, of a feature flag's on/off value. The limit is large enough for "false" in UTF-16
@@ -22,6 +24,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
 
     private const int MaxFormerSecrets = 1_000;
 
+    private readonly ExpandedDocumentCache _cache = cache ?? ExpandedDocumentCache.Shared;
     private readonly ConcurrentQueue<string> _formerSecrets = new();
     private readonly Dictionary<string, ConfigEntry> _entries = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Used> _used = new(StringComparer.Ordinal);
@@ -70,7 +73,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
         if (setting is not null && (problem is null || former?.Setting.IsDocument != true))
         {
             Retire(former);
-            _used[entry.Key] = new Used(entry, setting, IsDoubtful: problem is not null);
+            _used[entry.Key] = new Used(entry, KeySettings.Of(entry, setting, _cache), IsDoubtful: problem is not null);
             if (problem is not null)
                 ConfigurationProviderLogMessages.TakenAsText(log, entry.Key, problem);
         }
@@ -104,7 +107,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
         if (!_used.ContainsKey(former.Key) || (isCertain && setting.IsDocument))
         {
             IsChanged = true;
-            _used[former.Key] = new Used(former, setting, IsDoubtful: !isCertain);
+            _used[former.Key] = new Used(former, KeySettings.Of(former, setting, _cache), IsDoubtful: !isCertain);
             ConfigurationProviderLogMessages.FormerUsed(log, former.Key, former.ModifyRevision, entry.ModifyRevision);
         }
         return isCertain;
@@ -148,7 +151,11 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
     public MergedSettings Merge()
     {
         Used[] all = [.. _used.Values];
-        MergedSettings merged = new() { Secrets = new(() => [.. all.SelectMany(SecretsOf)]) };
+        MergedSettings merged = new()
+        {
+            Secrets = new(() => [.. all.SelectMany(SecretsOf)]),
+            Overrides = FeatureFlagOverride.ReadAll(all.Select(used => used.Entry), prefix),
+        };
         foreach (ConfigEntry entry in InEffect(Entries, prefix))
         {
             if (_used.TryGetValue(entry.Key, out Used? used))
@@ -165,8 +172,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
     public MergedSettings MergeWith(IReadOnlyList<RolloutSettingChange> changes, out string? unreadable)
     {
         unreadable = null;
-        SettingsByKeyIndex changed = new(prefix, NullLogger.Instance);
-        changed.Replace([.. Entries]);
+        SettingsByKeyIndex changed = Copy();
         foreach (RolloutSettingChange change in changes)
         {
             if (change.After is not { } after)
@@ -184,6 +190,19 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
             }
         }
         return changed.Merge();
+    }
+
+    /// <summary>Returns an index of <see cref="Entries"/> that logs nothing and shares the parsed values.</summary>
+    public SettingsByKeyIndex Copy()
+    {
+        SettingsByKeyIndex copy = new(prefix, NullLogger.Instance, _cache);
+        foreach ((string key, ConfigEntry entry) in _entries)
+        {
+            copy._entries[key] = _used.TryGetValue(key, out Used? used) ? used.Entry : entry;
+            if (used is not null)
+                copy._used[key] = used;
+        }
+        return copy;
     }
 
     private static IEnumerable<string> SecretsOf(Used used) => used.Setting.Settings
@@ -210,5 +229,5 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log)
     /// <summary>The setting in use for a key.</summary>
     /// <param name="Entry">The entry that the setting was read from, which is the current or a previous value.</param>
     /// <param name="IsDoubtful">Whether the value is text that looks like malformed JSON.</param>
-    private sealed record Used(ConfigEntry Entry, ParsedConfigEntry Setting, bool IsDoubtful);
+    private sealed record Used(ConfigEntry Entry, KeySettings Setting, bool IsDoubtful);
 }

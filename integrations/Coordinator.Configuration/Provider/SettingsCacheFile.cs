@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Coordinator.Client;
@@ -11,9 +12,28 @@ namespace Coordinator.Configuration.Provider;
 /// never left partially written. The whole file is rejected if it was modified or was written for a different key
 /// prefix.
 /// </summary>
-internal sealed class SettingsCacheFile(string file, string prefix)
+/// <param name="path">The full path of the file.</param>
+/// <param name="formerPath">
+/// A file to read if the first one is unusable, or null. The copy can be there if the order of the sources has changed,
+/// or if an earlier version let several sources write one file.
+/// </param>
+internal sealed class SettingsCacheFile(string path, string prefix, string? formerPath)
 {
     private const string Format = "coordinator-settings-1";
+
+    /// <summary>The file that the settings were last read from or written to.</summary>
+    public string Location
+    {
+        get => field ?? path;
+        private set;
+    }
+
+    /// <summary>Returns the path for a source that shares its configured path with an earlier source.</summary>
+    public static string SeparatePath(string path, string prefix, string clientSection)
+    {
+        string hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{clientSection}\n{prefix}")), 0, 6);
+        return Path.ChangeExtension(path, hash + Path.GetExtension(path));
+    }
 
     /// <summary>Writes the file atomically.</summary>
     /// <param name="rollouts">
@@ -25,7 +45,7 @@ internal sealed class SettingsCacheFile(string file, string prefix)
         entries = [.. entries];
         Content content = new(Format, prefix, revision, "", [.. entries.Select(ToItem)]);
         Item[]? rolledOut = rollouts.Count == 0 ? null : [.. rollouts.Select(ToItem)];
-        byte[] text = JsonSerializer.SerializeToUtf8Bytes(content with
+        content = content with
         {
             Sha256 = Hash(content),
             Cluster = clusterId,
@@ -33,8 +53,7 @@ internal sealed class SettingsCacheFile(string file, string prefix)
             Secret = [.. entries.Select(entry => entry.IsSecret)],
             Releases = rolledOut,
             ReleasesSha256 = rolledOut is null ? null : Hash(rolledOut),
-        });
-        string path = Path.GetFullPath(file);
+        };
         // Create the temporary file in the same folder, because a move is atomic only within one file system.
         string next = $"{path}.{Guid.NewGuid():N}.tmp";
         try
@@ -42,11 +61,12 @@ internal sealed class SettingsCacheFile(string file, string prefix)
             Directory.CreateDirectory(Path.GetDirectoryName(path)!);
             using (FileStream stream = new(next, Options()))
             {
-                stream.Write(text);
+                JsonSerializer.Serialize(stream, content);
                 // Flush before the move, so that a power failure cannot leave an empty file under the final name.
                 stream.Flush(flushToDisk: true);
             }
             File.Move(next, path, overwrite: true);
+            Location = path;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -61,11 +81,33 @@ internal sealed class SettingsCacheFile(string file, string prefix)
     /// <exception cref="InvalidDataException">The file is corrupt or is not a copy of these settings.</exception>
     public (ConfigSnapshot Settings, IReadOnlyList<ConfigEntry> Releases) Read()
     {
-        string path = Path.GetFullPath(file);
+        try
+        {
+            return Read(path, prefix);
+        }
+        catch (Exception e) when (e is IOException or InvalidDataException && File.Exists(formerPath))
+        {
+            (ConfigSnapshot, IReadOnlyList<ConfigEntry>) former;
+            try
+            {
+                former = Read(formerPath, prefix);
+            }
+            catch (Exception second) when (second is IOException or InvalidDataException)
+            {
+                throw new IOException($"{e.Message} {second.Message}", e);
+            }
+            Location = formerPath;
+            return former;
+        }
+    }
+
+    private static (ConfigSnapshot Settings, IReadOnlyList<ConfigEntry> Releases) Read(string path, string prefix)
+    {
         Content? content;
         try
         {
-            content = JsonSerializer.Deserialize<Content>(File.ReadAllBytes(path));
+            using FileStream input = new(path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete);
+            content = JsonSerializer.Deserialize<Content>(input);
         }
         catch (UnauthorizedAccessException e)
         {
@@ -112,10 +154,16 @@ internal sealed class SettingsCacheFile(string file, string prefix)
             })]);
     }
 
-    private static Item ToItem(ConfigEntry entry) => new(entry.Key, entry.ModifyRevision, entry.ContentType, entry.Value.ToArray());
+    private static Item ToItem(ConfigEntry entry) => new(entry.Key, entry.ModifyRevision, entry.ContentType, entry.Value);
 
-    private static string Hash<T>(T content) =>
-        Convert.ToHexStringLower(SHA256.HashData(JsonSerializer.SerializeToUtf8Bytes(content)));
+    // The text is streamed, because it is larger than all settings together.
+    private static string Hash<T>(T content)
+    {
+        using SHA256 hash = SHA256.Create();
+        using (CryptoStream hashed = new(Stream.Null, hash, CryptoStreamMode.Write))
+            JsonSerializer.Serialize(hashed, content);
+        return Convert.ToHexStringLower(hash.Hash!);
+    }
 
     private static FileStreamOptions Options()
     {
@@ -153,5 +201,5 @@ internal sealed class SettingsCacheFile(string file, string prefix)
         public string? ReleasesSha256 { get; init; }
     }
 
-    private sealed record Item(string Key, long Revision, string ContentType, byte[] Value);
+    private sealed record Item(string Key, long Revision, string ContentType, ReadOnlyMemory<byte> Value);
 }

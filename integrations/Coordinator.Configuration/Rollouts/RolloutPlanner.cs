@@ -48,7 +48,7 @@ internal static class RolloutPlanner
         string[] keys = [.. changes.Where(change => change.After is null).Select(change => change.Key)];
         SettingsByKeyIndex remaining = new(prefix, NullLogger.Instance);
         remaining.Replace([.. present.ExceptBy(keys, entry => entry.Key)]);
-        return remaining.Merge().Select(setting => setting.Key).FirstOrDefault(deleted.Covers) is { } stuck
+        return remaining.Merge().PathsFrom("").FirstOrDefault(deleted.Covers) is { } stuck
             ? throw new ArgumentException(
                 $"The setting \"{stuck}\" cannot be deleted because it is part of a JSON value. "
                 + "Export the settings, remove it from the file, and roll out that file with the deletion of all other keys (--delete).")

@@ -6,7 +6,6 @@ using System.Text.Json;
 using System.Text.Unicode;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
-using Coordinator.Installation.Operator;
 
 namespace Coordinator.Control;
 
@@ -113,9 +112,7 @@ internal static class ConfigCommands
                 throw new ArgumentException("--text and --type cannot be used together.");
             byte[] bytes = parsed.GetValue(value) is { } given
                 ? StrictUtf8.GetBytes(given)
-                : TextInputReader.Decode(parsed.GetValue(file) is { } path
-                ? await File.ReadAllBytesAsync(path, cancelled)
-                : await ReadInputAsync(cancelled), parsed.GetValue(encoding));
+                : TextInputReader.Decode(await ReadInputAsync(parsed.GetValue(file), cancelled), parsed.GetValue(encoding));
             if (parsed.GetValue(isText))
             {
                 string text = TextDecoder.Decode(bytes) ?? throw new ArgumentException("The value is not valid UTF-8 or UTF-16 text.");
@@ -144,12 +141,9 @@ internal static class ConfigCommands
             string? flagWarning = null;
             client.Configuration.FlagWarned = warning => flagWarning = warning;
             ConfigRevision written = await client.Configuration.PutAsync(parsed.GetRequiredValue(key), bytes, options, cancelled);
-            if (flagWarning is not null)
-            {
-                string? switched = await FeatureFlagSwitcher.SwitchAsync(
-                    client.Configuration, parsed.GetRequiredValue(key), bytes, GlobalOptions.IsOffline(parsed), cancelled);
-                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {switched ?? flagWarning}"));
-            }
+            FeatureFlagWriteVerifier flags = new(client.Configuration, GlobalOptions.IsOffline(parsed));
+            if (await flags.CompletePutAsync(parsed.GetRequiredValue(key), bytes, written.Revision, flagWarning, cancelled) is { } message)
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {message}"));
             await ValidationResultPrinter.WarnAsync(written.Check);
             await ActiveRolloutWarningPrinter.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
             if (CommandOutputWriter.IsJson(parsed))
@@ -181,8 +175,8 @@ internal static class ConfigCommands
         }
     }
 
-    private static async Task<byte[]> ReadInputAsync(CancellationToken cancelled) =>
-        await StandardInput.ReadAsync(cancelled) is { Length: > 0 } value
+    private static async Task<byte[]> ReadInputAsync(string? file, CancellationToken cancelled) =>
+        await TextInputReader.ReadValueAsync(file, cancelled) is var value && (value.Length > 0 || file is not null)
             ? value
             // Empty input usually means that an earlier command in the pipeline failed.
             : throw new ArgumentException(

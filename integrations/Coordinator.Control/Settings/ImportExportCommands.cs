@@ -57,7 +57,7 @@ internal static class ImportExportCommands
                     + $"applied in up to {result.Transactions} consecutive transactions. If the import is interrupted, run it again.");
             }
             if (!isTrial)
-                result = await client.Configuration.ImportAsync(prefix, settings, options with { DryRun = false }, cancelled);
+                result = await ApplyAsync(parsed, client.Configuration, prefix, settings, options with { DryRun = false }, cancelled);
             await ActiveRolloutWarningPrinter.WarnOfFolderAsync(client, prefix, cancelled);
             await ValidationResultPrinter.WarnAsync(result.Check);
             await WriteAsync(parsed, client, prefix, result, isTrial, hidesValues: secrets is not null, cancelled);
@@ -65,6 +65,25 @@ internal static class ImportExportCommands
             return ExitCode.Done;
         });
         return import;
+    }
+
+    /// <summary>Imports the settings, and names the sources that win over the imported feature flags.</summary>
+    private static async Task<ImportResult> ApplyAsync(
+        ParseResult parsed, CoordinatorConfiguration configuration, string prefix, IReadOnlyList<Setting> settings, ImportOptions options,
+        CancellationToken cancelled)
+    {
+        string printed = "";
+        configuration.FlagWarned += warning => printed += warning;
+        ImportResult result = await configuration.ImportAsync(prefix, settings, options, cancelled);
+
+        // The server warns only of written keys, and only from the reports that it had before the write.
+        FeatureFlagWriteVerifier flags = new(configuration, GlobalOptions.IsOffline(parsed));
+        foreach (string warning in await flags.FindWinnersAsync(SettingPath.ToPrefix(prefix), settings, result.Revision, cancelled))
+        {
+            if (!printed.Contains(warning, StringComparison.Ordinal))
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {warning}"));
+        }
+        return result;
     }
 
     public static Command Export()

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text;
 using System.Text.Unicode;
 using Coordinator.Configuration;
+using Coordinator.Contracts;
 
 namespace Coordinator.Control;
 
@@ -12,6 +13,9 @@ namespace Coordinator.Control;
 internal static class TextInputReader
 {
     public const string StandardInputName = "-";
+
+    /// <summary>A value can shrink when it is converted to UTF-8, but at most to a quarter.</summary>
+    private const int MaxValueInputBytes = (4 * Limits.ValueBytesMax) + 4;
 
     static TextInputReader() => Encoding.RegisterProvider(CodePagesEncodingProvider.Instance);
 
@@ -27,6 +31,17 @@ internal static class TextInputReader
         {
             using Stream input = file == StandardInputName ? Console.OpenStandardInput() : File.OpenRead(file);
             return SettingsFileLoader.Read(input, file == StandardInputName ? "The input" : file);
+        },
+        cancelled).WaitAsync(cancelled);
+
+    /// <summary>Reads the value of one key from a file, or from standard input if the file is null.</summary>
+    /// <exception cref="ArgumentException">The input is too large for a value.</exception>
+    public static Task<byte[]> ReadValueAsync(string? file, CancellationToken cancelled) => Task.Run(
+        () =>
+        {
+            using Stream input = file is null ? Console.OpenStandardInput() : File.OpenRead(file);
+            return SettingsFileLoader.TryRead(input, MaxValueInputBytes) ?? throw new ArgumentException(
+                $"{file ?? "The input"} is larger than {Limits.ValueBytesMax} bytes, which is the limit for a value. Nothing was changed.");
         },
         cancelled).WaitAsync(cancelled);
 

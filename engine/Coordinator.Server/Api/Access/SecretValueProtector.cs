@@ -240,7 +240,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
             return response;
         QueryAnswer revealed = response.Clone();
         foreach (ConfigEntry entry in revealed.Entries)
-            entry.Secret = IsMarked(entry);
+            (entry.Secret, entry.NeedsEncryption) = (IsMarked(entry), NeedsEncryption(entry));
         // A value that a retired key encrypted counts as lost, so that it does not hide the rest of the history.
         foreach (PastConfigChange change in revealed.ConfigChanges)
         {
@@ -314,6 +314,9 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     // A rollout's record can contain secret values, even if no encryption key is configured.
     private bool IsMarked(ConfigEntry? entry) =>
         entry is not null && (IsEncrypted(entry) || IsDeclared(entry.Key, entry.Value.Span) || ReleaseNames.IsRelease(entry.Key));
+
+    private bool NeedsEncryption(ConfigEntry entry) =>
+        Keys.Count > 0 && !IsEncrypted(entry) && !ReleaseNames.IsRelease(entry.Key) && MustEncrypt(new PutConfig { Key = entry.Key, Value = entry.Value });
 
     private static bool IsEncrypted(ConfigEntry? entry) => entry is not null && SecretKey.IsEncrypted(entry.Value.Span);
 

@@ -27,6 +27,7 @@ internal sealed class HttpRouter(
         .. new ConfigHistoryEndpoints(gateway, options).Routes,
         .. new TransactionEndpoints(gateway).Routes,
         .. new RolloutEndpoints(gateway, options).Routes,
+        .. new FeatureFlagEndpoints(gateway, options).Routes,
         .. new AccessEndpoints(gateway).Routes,
         .. new AccessTokenEndpoints(gateway, options).Routes,
         .. new AuditEndpoints(gateway, rejections, streams).Routes,

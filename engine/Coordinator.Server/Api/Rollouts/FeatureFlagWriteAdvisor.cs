@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings.Flags;
 using Coordinator.Client.Settings.Values;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Settings;
@@ -9,8 +10,8 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Server.Rollouts;
 
 /// <summary>
-/// Warns of a write that does not switch the feature flag that it names, and names the key that does. The write is
-/// stored unchanged, because every version of the configuration provider must read a key with the same result.
+/// Warns of a write that does not switch the feature flag that it names, and names the source that wins. The write
+/// is stored unchanged, because every version of the configuration provider must read a key with the same result.
 /// </summary>
 internal static class FeatureFlagWriteAdvisor
 {
@@ -26,7 +27,8 @@ internal static class FeatureFlagWriteAdvisor
         ValidatingGateway gateway, Command command, CommandAnswer response, bool isOffline, CancellationToken abandoned)
     {
         List<string> warnings = [];
-        foreach (IGrouping<string?, ConfigEntry> written in WritesOf(command, response.Result).GroupBy(entry => FeatureFlagInventory.PrefixOf(entry.Key)))
+        IEnumerable<ConfigEntry> settings = WritesOf(command, response.Result).Where(entry => !FeatureFlagOverride.IsStoredIn(entry));
+        foreach (IGrouping<string?, ConfigEntry> written in settings.GroupBy(entry => FeatureFlagInventory.PrefixOf(entry.Key)))
         {
             if (written.Key is not { } prefix || GroupOfName.OfPrefix(prefix, gateway.Groups) is null)
                 continue;
@@ -66,6 +68,7 @@ internal static class FeatureFlagWriteAdvisor
     {
         flags = flags.With(written);
         HashSet<string> paths = new(written.Select(entry => SettingPath.Of(entry.Key, flags.Prefix)), StringComparer.OrdinalIgnoreCase);
+        HashSet<string> warned = new(StringComparer.OrdinalIgnoreCase);
         foreach (ConfigEntry entry in written)
         {
             if (ParsedConfigEntry.Read(entry, SettingPath.Of(entry.Key, flags.Prefix), out _) is not { } parsed)
@@ -75,11 +78,21 @@ internal static class FeatureFlagWriteAdvisor
             {
                 if (flags.Defines(id) is true)
                     yield return $"{entry.Key} has no effect, because the flag {id} is defined in feature_management. {Advice(flags, id)}";
+                else if (command.DeleteConfig is null && FeatureFlagPrecedence.FindWinner(flags, id, isInList: false) is { } winner)
+                    yield return winner;
                 else if (flags.Defines(id) is null && command.PutConfig is not null)
                     yield return $"{entry.Key} has no effect if the application defines the flag {id} in feature_management. {Advice(flags, id)}";
             }
-            if (command.DeleteConfig is null && AdviseOnList(flags, entry.Key, parsed, command.AuditAction) is { } warning)
+            if (command.DeleteConfig is not null)
+                continue;
+
+            if (AdviseOnList(flags, entry.Key, parsed, command.AuditAction) is { } warning)
                 yield return warning;
+            foreach (string id in ChildrenOf(FeatureFlagList.Path, parsed).Select(flags.Stored.IdOf).OfType<string>().Where(warned.Add))
+            {
+                if (FeatureFlagPrecedence.FindWinner(flags, id, isInList: true) is { } winner)
+                    yield return winner;
+            }
         }
     }
 
@@ -93,7 +106,7 @@ internal static class FeatureFlagWriteAdvisor
             if (FeatureFlagList.PositionOf(name) is not null)
                 return $"{key} selects a flag by its position, which changes when a flag is inserted. {Advice(flags, id ?? "NAME")}";
             if (id is null)
-                return $"{key} has no effect, because the flag has no ID. {Advice(flags, name)}";
+                return $"{key} has no ID, so it has no effect unless the flag {name} is stored under another prefix. {Advice(flags, name)}";
         }
         // The keys that a rollout deletes still exist while only its canaries use it.
         return action != AuditAction.StartRollout && parsed.Settings.FirstOrDefault(IsOverridden).Key is { } overridden
@@ -104,10 +117,9 @@ internal static class FeatureFlagWriteAdvisor
             && !string.Equals(flags.Settings.GetValueOrDefault(setting.Key), setting.Value, StringComparison.OrdinalIgnoreCase);
     }
 
-    private static IEnumerable<string> ChildrenOf(string section, ParsedConfigEntry parsed) => parsed.Settings
-        .Where(setting => SettingPrefix.ContainsPath($"{section}:", setting.Key))
-        .Select(setting => SettingPath.Split(setting.Key)[SettingPath.Depth(section)]).Distinct(StringComparer.OrdinalIgnoreCase);
+    private static IEnumerable<string> ChildrenOf(string section, ParsedConfigEntry parsed) =>
+        FeatureFlagPrecedence.ChildrenOf(section, parsed.Settings.Select(setting => setting.Key));
 
     private static string Advice(FeatureFlagInventory flags, string id) =>
-        $$"""To switch such a flag, set {{flags.KeyFor(id)}} to a value like {"id":"{{id}}","enabled":false}.""";
+        $"To switch such a flag, use coordctl flag or the console. To replace it, set {flags.KeyFor(id)}.";
 }

@@ -14,6 +14,7 @@ const SECTIONS = [
   ['jobs', 'Jobs'],
   ['config', 'Configuration'],
   ['releases', 'Rollouts'],
+  ['flags', 'Flags'],
   ['log', 'Log'],
 ];
 

@@ -5,6 +5,7 @@ import { h } from '../lib/dom.js';
 import { dropDraft, keepDraft } from '../lib/drafts.js';
 import { beginsAsJson, jsonProblem } from '../lib/json.js';
 import { isValidationError, loadKey, saveKey } from '../lib/keys.js';
+import { warningsOf } from '../lib/validation.js';
 import { diff } from './diff.js';
 import { masked } from './values.js';
 import { button, note } from './words.js';
@@ -61,8 +62,7 @@ export function createEditor({ key, entry, text, draft, onChange, onEnd }) {
     if (mistake) return showPlace(mistake.at);
     set({ isBusy: true });
     try {
-      const { warning, check } = await saveKey(key, state.text, state.contentType, state.over?.modifyRevision ?? 0, validate);
-      end([warning, check?.warning].filter(Boolean).join(' ') || undefined);
+      end(warningsOf(await saveKey(key, state.text, state.contentType, state.over?.modifyRevision ?? 0, validate)));
     } catch (error) {
       const canSkipValidation = validate && isValidationError(error);
       if (error.code !== 'ConditionFailed') return set({ isBusy: false, error: error.message, canSkipValidation });

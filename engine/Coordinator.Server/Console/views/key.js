@@ -6,6 +6,7 @@ import { sizeOf } from '../lib/format.js';
 import { deleteKey, isValidationError, loadHistory, loadKey } from '../lib/keys.js';
 import { may } from '../lib/rights.js';
 import { go, link, replace } from '../lib/router.js';
+import { warningsOf } from '../lib/validation.js';
 import { diff } from '../parts/diff.js';
 import { ask } from '../parts/dialog.js';
 import { createEditor } from '../parts/keyEditor.js';
@@ -77,6 +78,7 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
       const allChanges = button('All changes', () => go(link('history', key, { key: 'true' })));
       if (!entry) {
         return [
+          warning && note('warn', warning),
           h('p', { class: 'answer' }, 'This key does not exist.'),
           h('div', { class: 'actions' }, button('Create key', () => edit(null), { lacks: denied }), allChanges),
         ];
@@ -103,7 +105,7 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
             lacks: denied ?? (entry.text === null ? 'Use curl or coordctl to change a binary value.' : null),
           }),
           allChanges,
-          button('Delete…', () => remove(entry).then(refresh), { tone: 'danger', lacks: denied }),
+          button('Delete…', () => remove(entry, text => (warning = text)).then(refresh), { tone: 'danger', lacks: denied }),
         ),
         entry.version > 1 && earlier(entry, history ?? { states: [] }, { isShown, denied, edit, more: showEarlier }),
       ];
@@ -143,7 +145,7 @@ function earlier(entry, history, { isShown, denied, edit, more }) {
   );
 }
 
-const remove = entry =>
+const remove = (entry, onWarning) =>
   ask({
     title: 'Delete this key?',
     body: h(
@@ -157,6 +159,9 @@ const remove = entry =>
     ),
     confirm: 'Delete key',
     tone: 'danger',
-    run: () => deleteKey(entry.key, entry.modifyRevision, true),
+    async run() {
+      const text = await (await deleteKey(entry.key, entry.modifyRevision, true)).text();
+      onWarning(text && warningsOf(JSON.parse(text)));
+    },
     alternativeTo: error => isValidationError(error) && { confirm: 'Delete without validation', run: () => deleteKey(entry.key, entry.modifyRevision) },
   });

@@ -5,11 +5,12 @@ import { h } from '../lib/dom.js';
 import { number, plural, shorten } from '../lib/format.js';
 import { may, placesFor } from '../lib/rights.js';
 import { link } from '../lib/router.js';
+import { warningsOf } from '../lib/validation.js';
 import { ask } from '../parts/dialog.js';
 import { everyMsOf, loadGroups } from '../parts/groups.js';
 import { table } from '../parts/table.js';
 import { allChanges, isAbridged, someChanges } from '../parts/values.js';
-import { ago, button, index, lacks, wrapped } from '../parts/words.js';
+import { ago, button, index, lacks, note, wrapped } from '../parts/words.js';
 
 const KEYS_SHOWN = 3;
 
@@ -17,7 +18,12 @@ const KEYS_SHOWN = 3;
 const PUBLISH_TIMEOUT_MS = 60000;
 
 export function rolloutsView({ redraw, refresh }) {
-  let groups = 1;
+  let groups = 1,
+    warning;
+  const onDone = response => {
+    warning = warningsOf(response);
+    refresh();
+  };
   const expanded = new Set();
   const toggle = id => {
     if (!expanded.delete(id)) expanded.add(id);
@@ -41,6 +47,7 @@ export function rolloutsView({ redraw, refresh }) {
       return { releases: releases.sort(byState), instances };
     },
     draw: ({ releases, instances }) => [
+      warning && note('warn', warning),
       table(
         'Rollouts',
         ['Settings', 'Applies to', 'Progress', 'Started', ''],
@@ -51,7 +58,7 @@ export function rolloutsView({ redraw, refresh }) {
             liveFor(release),
             progress(release, instances),
             [ago(release.at), below(release.by)],
-            release.state !== 'dropped' && actions(release, refresh),
+            release.state !== 'dropped' && actions(release, onDone),
           ],
         })),
         'There are no rollouts.',
@@ -107,14 +114,14 @@ const keysOf = ({ prefix, keys }) =>
     keys.length > KEYS_SHOWN && ` and ${plural(keys.length - KEYS_SHOWN, 'other')}`,
   );
 
-function actions(release, refresh) {
+function actions(release, onDone) {
   const denied = lacks(may('write', 'config', release.prefix), 'write');
   const isActive = release.state === 'out';
   return h(
     'div',
     { class: 'actions' },
-    isActive && button('Publish…', () => publish(release).then(refresh), { tone: 'main', lacks: denied }),
-    button('Drop…', () => drop(release).then(refresh), { tone: isActive ? 'danger' : '', lacks: denied }),
+    isActive && button('Publish…', () => publish(release, onDone), { tone: 'main', lacks: denied }),
+    button('Drop…', () => drop(release, onDone), { tone: isActive ? 'danger' : '', lacks: denied }),
   );
 }
 
@@ -139,7 +146,7 @@ function progress({ id, state, first, reason, keys }, instances) {
   ];
 }
 
-const publish = release =>
+const publish = (release, onDone) =>
   ask({
     title: 'Publish this rollout?',
     body: [
@@ -158,10 +165,12 @@ const publish = release =>
         body: JSON.stringify({ prefix: release.prefix, id: release.id }),
         headers: { 'Content-Type': 'application/json' },
         timeoutMs: PUBLISH_TIMEOUT_MS,
-      }),
+      })
+        .then(response => response.json())
+        .then(onDone),
   });
 
-const drop = release =>
+const drop = (release, onDone) =>
   ask({
     title: 'Drop this rollout?',
     body: [
@@ -180,5 +189,5 @@ const drop = release =>
     ],
     confirm: 'Drop rollout',
     tone: 'danger',
-    run: () => send('POST', 'v1/releases/drop', { prefix: release.prefix, id: release.id }),
+    run: () => send('POST', 'v1/releases/drop', { prefix: release.prefix, id: release.id }).then(onDone),
   });

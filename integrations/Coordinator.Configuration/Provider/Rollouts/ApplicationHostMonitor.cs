@@ -38,6 +38,8 @@ internal sealed class ApplicationHostMonitor(IHost host, HostIntegrationServices
 
     public IConfiguration? Configuration { get; } = host.Services.GetService<IConfiguration>();
 
+    public FeatureFlagRules FlagRules { get; } = new(hook is null ? [] : CustomFilterFinder.AliasesIn(hook.Services));
+
     public HostIntegrationServices? Hook => hook;
 
     public HostLifetimePhase Phase => _lifetime?.ApplicationStopping.IsCancellationRequested == true ? HostLifetimePhase.Stopping

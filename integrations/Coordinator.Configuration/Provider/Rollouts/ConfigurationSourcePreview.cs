@@ -43,6 +43,10 @@ internal sealed class ConfigurationSourcePreview
     /// <summary>How the application uses each changed key.</summary>
     public IEnumerable<(string Key, SettingUsage Use)> Uses => _changes.Select(change => (change.Key, UseOfKey(change.Key)));
 
+    /// <summary>Returns whether a changed key can define a setting in a top-level section.</summary>
+    public bool Changes(string section) =>
+        _changes.Select(change => SettingPath.Of(change.Key, _prefix)).Any(path => path.Length == 0 || SettingPath.IsAtOrBelow(path, section));
+
     public bool HasSameKeys(ConfigurationSourcePreview other) => _revisions.ToHashSet().SetEquals(other._revisions);
 
     /// <summary>Returns the weakest evidence among the settings that a key changes.</summary>

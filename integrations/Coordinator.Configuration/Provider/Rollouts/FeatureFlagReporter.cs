@@ -1,30 +1,78 @@
 using Coordinator.Contracts;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Primitives;
 
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Reports the flags that a host's other sources, such as appsettings.json, define in feature_management. A server
-/// needs them to recognize a write that has no effect.
+/// Reports the state of a host's feature flags, and the IDs that its other sources, such as appsettings.json, define in
+/// feature_management. Tools need both to show what a write really did. This class is thread-safe.
 /// </summary>
-internal static class FeatureFlagReporter
+internal sealed class FeatureFlagReporter(IRolloutTarget own, ILogger log)
 {
-    public static void AddTo(ReportInstance report, IConfiguration? configuration, IRolloutTarget own)
+    private readonly Lock _gate = new();
+    private (ApplicationHostMonitor Host, IChangeToken Token, ReportInstance Flags)? _known;
+    private FeatureFlagReport? _reported;
+    private long _revision;
+
+    /// <summary>Records that the application has been notified of all changes up to a revision.</summary>
+    public void Applied(long revision) => Interlocked.Exchange(ref _revision, revision);
+
+    /// <summary>Returns whether the states differ from those in the last report.</summary>
+    public bool HasChanged(ApplicationHostMonitor? host)
     {
-        if (configuration is not IConfigurationRoot root)
-            return;
+        lock (_gate)
+            return Read(host)?.Flags is { } flags && !flags.Equals(_reported);
+    }
+
+    public void AddTo(ReportInstance report, ApplicationHostMonitor? host)
+    {
+        // Read the revision first, so that the states are at least as new as the revision.
+        long revision = Interlocked.Read(ref _revision);
+        lock (_gate)
+        {
+            if (Read(host) is not { } flags)
+                return;
+            _reported = flags.Flags;
+            report.MergeFrom(flags);
+        }
+        report.Flags?.Revision = revision;
+    }
+
+    /// <summary>
+    /// Returns the fields about flags. They are computed again only after the configuration has changed.
+    /// </summary>
+    private ReportInstance? Read(ApplicationHostMonitor? host)
+    {
+        if (host?.Configuration is not IConfigurationRoot root)
+            return null;
+        if (_known is not { Token.HasChanged: false } known || known.Host != host)
+            _known = known = (host, root.GetReloadToken(), Describe(root, host));
+        return known.Flags;
+    }
+
+    private ReportInstance Describe(IConfigurationRoot root, ApplicationHostMonitor host)
+    {
         try
         {
-            string[] ids = [.. root.Providers.Where(provider => !ReferenceEquals(provider, own)).SelectMany(IdsOf).Distinct()];
-            report.FeatureFlags.AddRange(ids.Where(id => ResourceName.LabelProblem(id) is null).Take(ClusterRules.MaxReportedFlags));
-            report.ListsFeatureFlags = report.FeatureFlags.Count == ids.Length;
+            List<LayeredSettings.Layer> layers = [.. LayeredSettings.ProvidersOf(root).Select(LayeredSettings.LayerOf)];
+            int index = layers.FindIndex(layer => ReferenceEquals(layer.Provider, own));
+            string[] ids = [.. layers.Where((_, i) => i != index).SelectMany(IdsOf).Distinct()];
+
+            // A configuration that has replaced this provider no longer follows its revision.
+            ReportInstance flags = new() { Flags = index < 0 ? null : FeatureFlagStateReader.Read(new LayeredSettings(layers), index, host.FlagRules) };
+            flags.FeatureFlags.AddRange(ids.Where(id => ResourceName.LabelProblem(id) is null).Take(ClusterRules.MaxReportedFlags));
+            flags.ListsFeatureFlags = flags.FeatureFlags.Count == ids.Length;
+            return flags;
         }
         // A source that cannot list its settings must not prevent the report, which then marks the flags as unknown.
-        catch (Exception)
+        catch (Exception e)
         {
-            report.ListsFeatureFlags = false;
+            ConfigurationProviderLogMessages.FlagsNotRead(log, e.Message);
+            return new ReportInstance();
         }
     }
 
-    private static IEnumerable<string> IdsOf(IConfigurationProvider provider) => provider.GetChildKeys([], FeatureFlagList.Path).Distinct()
-        .Select(name => provider.TryGet($"{FeatureFlagList.Path}:{name}:{FeatureFlagList.Id}", out string? id) ? id : null).OfType<string>();
+    private static IEnumerable<string> IdsOf(LayeredSettings.Layer layer) => layer.ChildNames([], FeatureFlagList.Path).Distinct()
+        .Select(name => layer.TryGet($"{FeatureFlagList.Path}:{name}:{FeatureFlagList.Id}", out string? id) ? id : null).OfType<string>();
 }

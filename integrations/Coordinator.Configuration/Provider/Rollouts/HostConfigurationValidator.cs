@@ -12,7 +12,8 @@ namespace Coordinator.Configuration.Provider;
 /// Validates the whole configuration that a change would give one host, across all of its Coordinator sources. The
 /// sources share this object, so each draft is validated once. This class is thread-safe.
 /// </summary>
-internal sealed class HostConfigurationValidator(OptionsValidationRunner options, IReadOnlyList<IRolloutTarget> sources, IConfiguration? settings)
+internal sealed class HostConfigurationValidator(
+    OptionsValidationRunner options, FeatureFlagRules flags, IReadOnlyList<IRolloutTarget> sources, IConfiguration? settings)
 {
     /// <summary>More problems would not fit in a report.</summary>
     private const int MaxProblems = 50;
@@ -25,8 +26,8 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
 
     public static HostConfigurationValidator Of(IHost host, HostIntegrationServices hook) => OfHosts.GetValue(
         host, _ => new HostConfigurationValidator(
-            new OptionsValidationRunner(host.Services, hook), [.. host.Services.GetServices<HostIntegrationServices>().Select(one => one.Source)],
-            host.Services.GetService<IConfiguration>()));
+            new OptionsValidationRunner(host.Services, hook), new FeatureFlagRules(CustomFilterFinder.AliasesIn(hook.Services)),
+            [.. host.Services.GetServices<HostIntegrationServices>().Select(one => one.Source)], host.Services.GetService<IConfiguration>()));
 
     /// <summary>Validates a draft or rollout.</summary>
     /// <param name="clusterId">The cluster that stores the change. Sources of other clusters are unaffected.</param>
@@ -81,15 +82,16 @@ internal sealed class HostConfigurationValidator(OptionsValidationRunner options
         IReadOnlyList<OptionsProblem> after = await options.FindProblemsAsync(previews, source => source.After).ConfigureAwait(false);
         IEnumerable<string> secrets = SecretRedactor.SecretsOf(settings)
             .Concat(sources.SelectMany(source => source.Secrets)).Concat(previews.SelectMany(preview => preview.Before.Secrets.Value));
-        string problem = Describe(after.Except(before));
+        (IReadOnlyList<string> addedToFlags, IReadOnlyList<string> remainingInFlags) = FeatureFlagDraftValidator.Validate(settings, previews, flags);
+        string problem = Describe(after.Except(before), addedToFlags);
         return problem.Length > 0 ? new ValidationResult(problem) : new ValidationResult
         {
-            Remaining = Describe(after.Where(one => one.ReadsSettings).Distinct()),
+            Remaining = Describe(after.Where(one => one.ReadsSettings).Distinct(), remainingInFlags),
             Sources = [.. previews.Select(preview => preview.Version).Where(version => version.Sections.Count > 0)],
             Uses = previews.SelectMany(preview => preview.Uses).GroupBy(one => one.Key, one => one.Use).ToDictionary(uses => uses.Key, uses => uses.Max()),
         };
 
-        string Describe(IEnumerable<OptionsProblem> problems) =>
-            string.Join(' ', problems.Take(MaxProblems).Select(one => $"{one.Option}: {ValidationErrorRedactor.Redact(one.Problem, changes, secrets)}"));
+        string Describe(IEnumerable<OptionsProblem> problems, IEnumerable<string> ofFlags) => string.Join(' ', problems
+            .Select(one => $"{one.Option}: {ValidationErrorRedactor.Redact(one.Problem, changes, secrets)}").Concat(ofFlags).Take(MaxProblems));
     }
 }

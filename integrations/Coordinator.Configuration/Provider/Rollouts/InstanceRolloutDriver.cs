@@ -36,6 +36,7 @@ internal sealed class InstanceRolloutDriver
     private readonly ILogger _log;
     private readonly InstanceRolloutStateMachine _machine;
     private readonly RolloutValidator _validator;
+    private readonly FeatureFlagReporter _flags;
 
     /// <summary>Creates the follower.</summary>
     /// <param name="labels">The instance's comma-separated labels, or null if it has none.</param>
@@ -47,7 +48,8 @@ internal sealed class InstanceRolloutDriver
         HasLabels = all.Length > 0;
         _machine = new InstanceRolloutStateMachine(prefix, all);
         _validator = new RolloutValidator(settings, Hosts);
-        Reporter = new SettingsUsageReporter(configuration, Describe);
+        _flags = new FeatureFlagReporter(settings, log);
+        Reporter = new SettingsUsageReporter(configuration, Describe, new ReportFailureLog(log, prefix, FindSecrets));
     }
 
     public bool HasLabels { get; }
@@ -124,7 +126,7 @@ internal sealed class InstanceRolloutDriver
     {
         Hosts.Add(host);
         // The report can now list the host's feature flags.
-        Reporter.Changed(isWaitedFor: false);
+        ConfigurationChanged();
         // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
         Task validating = Task.Run(ValidateAsync, CancellationToken.None);
         if (HasAccepted)
@@ -170,6 +172,17 @@ internal sealed class InstanceRolloutDriver
         Notify(machine => machine.SettingsChanged(_settings.Revision));
     }
 
+    /// <summary>Reports immediately if a change in any source of the host has changed a feature flag.</summary>
+    public void ConfigurationChanged() => Reporter.Changed(isWaitedFor: _flags.HasChanged(Hosts.Current));
+
+    /// <summary>Records that the application has been notified of all changes up to a revision.</summary>
+    /// <param name="affectsFlags">Whether a tool might be waiting for the states of the feature flags.</param>
+    public void Applied(long revision, bool affectsFlags)
+    {
+        _flags.Applied(revision);
+        Reporter.Changed(isWaitedFor: affectsFlags);
+    }
+
     public Task RunAsync(CancellationToken stopping) => Task.WhenAll(FollowAsync(stopping), SampleAsync(stopping), Reporter.RunAsync(stopping));
 
     /// <summary>
@@ -205,7 +218,7 @@ internal sealed class InstanceRolloutDriver
         (report.Instance, report.Name) = (_instance, _name);
         report.InvalidOptions.AddRange(
             (Hosts.Current?.Hook?.InvalidOptions ?? []).Where(name => ResourceName.LabelProblem(name) is null).Take(ClusterRules.ReportedChecksMax));
-        FeatureFlagReporter.AddTo(report, Hosts.Current?.Configuration, _settings);
+        _flags.AddTo(report, Hosts.Current);
         return report;
     }
 

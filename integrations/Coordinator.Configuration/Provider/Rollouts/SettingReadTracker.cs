@@ -23,8 +23,7 @@ internal sealed class SettingReadTracker(BinderFailureObserver? binder = null, s
     }
 
     /// <summary>Returns whether a path is at or below the hidden path.</summary>
-    public bool Hides(string path) => hidden is not null && path.StartsWith(hidden, StringComparison.OrdinalIgnoreCase)
-        && (path.Length == hidden.Length || path[hidden.Length] == ':');
+    public bool Hides(string path) => hidden is not null && SettingPath.IsAtOrBelow(path, hidden);
 
     public void AddSection(string path, bool hasOnlyValue)
     {
@@ -42,10 +41,13 @@ internal sealed class SettingReadTracker(BinderFailureObserver? binder = null, s
     public void Add(SettingReadTracker options, Func<string, bool> isValidated)
     {
         foreach ((string path, SettingUsage read) in options._uses)
-        {
-            SettingUsage use = read == SettingUsage.NotValidated && isValidated(path) ? SettingUsage.Validated : read;
-            if (use >= UseOf(path))
-                _uses[path] = use;
-        }
+            Record(path, read == SettingUsage.NotValidated && isValidated(path) ? SettingUsage.Validated : read);
+    }
+
+    /// <summary>Records the use of a path, unless there is stronger evidence already.</summary>
+    public void Record(string path, SettingUsage use)
+    {
+        if (use >= UseOf(path))
+            _uses[path] = use;
     }
 }

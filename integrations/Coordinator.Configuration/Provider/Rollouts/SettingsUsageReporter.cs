@@ -12,7 +12,7 @@ namespace Coordinator.Configuration.Provider;
 /// </remarks>
 /// <param name="describe">Creates the current report.</param>
 [SuppressMessage("Reliability", "CA1001", Justification = "The semaphores' wait handles are not used.")]
-internal sealed class SettingsUsageReporter(CoordinatorConfiguration configuration, Func<ReportInstance> describe)
+internal sealed class SettingsUsageReporter(CoordinatorConfiguration configuration, Func<ReportInstance> describe, ReportFailureLog failures)
 {
     private static readonly TimeSpan First = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan OnTrial = TimeSpan.FromSeconds(1);
@@ -122,24 +122,24 @@ internal sealed class SettingsUsageReporter(CoordinatorConfiguration configurati
                 .RequestInstancesAsync(report.Prefix, new ClusterRequest { ReportInstance = report }, stopping).ConfigureAwait(false);
             _isAccepted = true;
             _accepted.TrySetResult();
+            failures.Clear();
             _next = TimeSpan.FromMilliseconds(Math.Max(response.NextMs, 1000));
             return next < _next ? next : _next;
         }
-        catch (CoordinatorException e) when (e.Code is ErrorCode.MemberNotUpgraded or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated)
-        {
-            _isAccepted = false;
-            return RejectedRetryDelay;
-        }
-        catch (CoordinatorException e) when (e.Code is ErrorCode.SpansGroups or ErrorCode.InvalidRequest or ErrorCode.PeerChangeRefused)
-        {
-            _isAccepted = false;
-            return UnsupportedRetryDelay;
-        }
         // Catch every exception, because reporting must never affect the application.
-        catch (Exception)
+        catch (Exception e)
         {
             _isAccepted = false;
-            return Retry;
+            if (!stopping.IsCancellationRequested)
+                failures.Add(e);
+            return RetryDelayAfter(e);
         }
     }
+
+    private static TimeSpan RetryDelayAfter(Exception failure) => (failure as CoordinatorException)?.Code switch
+    {
+        ErrorCode.MemberNotUpgraded or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated => RejectedRetryDelay,
+        ErrorCode.SpansGroups or ErrorCode.InvalidRequest or ErrorCode.PeerChangeRefused => UnsupportedRetryDelay,
+        _ => Retry,
+    };
 }

@@ -18,6 +18,7 @@ namespace Coordinator.Server.Http;
 [JsonSerializable(typeof(CallerJson)), JsonSerializable(typeof(ConfigPageJson)), JsonSerializable(typeof(RevokedAccessTokenJson))]
 [JsonSerializable(typeof(ForcedReleasePageJson)), JsonSerializable(typeof(GroupJson)), JsonSerializable(typeof(GroupAdminResultJson))]
 [JsonSerializable(typeof(HealthJson)), JsonSerializable(typeof(LockStateJson)), JsonSerializable(typeof(LockStatePageJson))]
+[JsonSerializable(typeof(FeatureFlagListJson)), JsonSerializable(typeof(FeatureFlagSwitchJson))]
 [JsonSerializable(typeof(LockCommandResultJson)), JsonSerializable(typeof(InstanceListJson)), JsonSerializable(typeof(JobJson))]
 [JsonSerializable(typeof(JobPageJson)), JsonSerializable(typeof(JobResultJson)), JsonSerializable(typeof(LeaderEventJson))]
 [JsonSerializable(typeof(NewTokenJson)), JsonSerializable(typeof(PastGrantPageJson)), JsonSerializable(typeof(ProblemJson))]

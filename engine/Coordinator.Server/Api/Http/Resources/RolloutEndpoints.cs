@@ -139,7 +139,8 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
             ? ProblemDetailsWriter.WriteAsync(context, rejection)
             : RespondAsync(context, fields, ResponseJsonContext.Default.RolloutJson, ask);
 
-    private static async Task RespondAsync<T>(HttpContext context, RequestFields fields, JsonTypeInfo<T> type, Func<Task<T>> ask)
+    /// <summary>Validates the fields, and responds with the result or the error of a request.</summary>
+    public static async Task RespondAsync<T>(HttpContext context, RequestFields fields, JsonTypeInfo<T> type, Func<Task<T>> ask)
     {
         if (fields.Validate() is { } rejection)
         {

@@ -143,4 +143,12 @@ internal static class ConfigOpenApiOperations
 
     public static readonly OpenApiRouteDescription ListInstances =
         new("listInstances", "Lists the instances that use settings.", Json<InstanceListJson>(), [Prefix]);
+
+    public static readonly OpenApiRouteDescription ListFlags =
+        new("listFlags", "Lists feature flags with the states that instances report.", Json<FeatureFlagListJson>(), [Prefix], InvalidName);
+
+    public static readonly OpenApiRouteDescription SwitchFlag = new(
+        "switchFlag", "Turns a feature flag off or on, or removes its override.", Json<FeatureFlagSwitchJson>(),
+        [Prefix, Text("id", "The ID of the flag.").Required(), Choice("state", "The default is off.", "off", "on", "reset")],
+        [KeyNotFound, ConditionFailed, .. WriteErrors]);
 }

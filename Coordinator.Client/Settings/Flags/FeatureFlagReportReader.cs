@@ -1,0 +1,70 @@
+using Coordinator.Client.Rollouts;
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Settings.Flags;
+
+/// <summary>Reads the states of feature flags that the instances with exactly one prefix have reported.</summary>
+/// <param name="isOffline">Whether it is known that no instance runs.</param>
+internal sealed class FeatureFlagReportReader(IRolloutStore store, TimeProvider time, bool isOffline)
+{
+    /// <summary>How long instances have to report a change.</summary>
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan MinPollInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan MaxPollInterval = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Reads the latest reports. The result is empty if the cluster cannot list instances.</summary>
+    /// <param name="ids">The flags to return, or none for all flags.</param>
+    public async Task<InstanceReports> ReadAsync(string prefix, IEnumerable<string> ids, CancellationToken cancellationToken)
+    {
+        InstanceReports none = new() { GatheredMs = long.MaxValue };
+        if (isOffline)
+            return none;
+        try
+        {
+            FindInstances find = new() { Prefix = prefix, FlagStates = true, FlagIds = { ids }, NamesMax = ReleaseInstances.MaxNames };
+            InstanceReports found = await store.FindInstancesAsync(find, cancellationToken).ConfigureAwait(false);
+            // A leader of an earlier version also returns the instances of overlapping prefixes.
+            return new InstanceReports
+            {
+                GatheredMs = found.GatheredMs,
+                Summaries = { found.Summaries.Where(same => same.Prefix == prefix) },
+                Missing = { found.Missing.Where(same => same.Prefix == prefix) },
+            };
+        }
+        // No instance runs, the cluster is too old to list instances, or no source can have this prefix.
+        catch (CoordinatorException e) when (e.Code is ErrorCode.ReleaseNotChecked or ErrorCode.MemberNotUpgraded or ErrorCode.SpansGroups)
+        {
+            return none;
+        }
+    }
+
+    /// <summary>Waits until all instances that report flags have applied a revision, or until the timeout.</summary>
+    /// <param name="awaitsUnknown">Whether to wait briefly for instances that a new leader does not know yet.</param>
+    public async Task<InstanceReports> WaitAsync(
+        string prefix, long revision, IReadOnlyCollection<string> ids, bool awaitsUnknown, CancellationToken cancellationToken)
+    {
+        long began = time.GetTimestamp();
+        for (TimeSpan pause = MinPollInterval; ; pause = pause * 2 < MaxPollInterval ? pause * 2 : MaxPollInterval)
+        {
+            InstanceReports reports;
+            try
+            {
+                reports = await ReadAsync(prefix, ids, cancellationToken).ConfigureAwait(false);
+            }
+            // The change has been written, so the caller reports it as unverified and not as failed.
+            catch (Exception e) when (e is CoordinatorException or TimeoutException)
+            {
+                return new InstanceReports();
+            }
+
+            TimeSpan waited = time.GetElapsedTime(began);
+            bool isBehind = reports.Summaries.Any(same => same.Flags?.Revision < revision);
+            bool mightBeIncomplete = awaitsUnknown && reports.GatheredMs < DraftResponseEvaluator.AllKnownAfter.TotalMilliseconds
+                && waited < DraftResponseEvaluator.RespondsWithin;
+            if (waited >= Timeout || !(isBehind || mightBeIncomplete))
+                return reports;
+            await Task.Delay(pause, time, cancellationToken).ConfigureAwait(false);
+        }
+    }
+}
