@@ -67,7 +67,7 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
 
         IReadOnlyList<Setting> exported = await Stored.ExportAsync(_app.Prod);
 
-        Assert.Equal(["feature_management:feature_flags", "FeatureManagement:Beta:EnabledFor"], exported.Select(setting => setting.Path).Order());
+        Assert.Equal(["FeatureManagement:Beta:EnabledFor", "feature_management:feature_flags"], exported.Select(setting => setting.Path));
         Assert.Contains("""{"id":"Cart","enabled":true}""", SettingsFile.Format(exported, SettingsFormat.Json).Replace(" ", "", StringComparison.Ordinal)
             .ReplaceLineEndings(""), StringComparison.Ordinal);
         Assert.Empty((await Stored.ImportAsync(_app.Prod, exported, new() { DeleteOmittedKeys = true })).Changes);

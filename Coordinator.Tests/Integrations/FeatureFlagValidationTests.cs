@@ -68,7 +68,8 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
         HttpReply put = await silo.SendAsync("PUT", $"/v1/config/{_app.Prod}feature_management/feature_flags/Search/enabled", "off");
         HttpReply off = await silo.SendAsync("POST", "/v1/flags/switch", $$"""{"prefix":"{{_app.Prod}}","id":"Search"}""");
 
-        put.AssertProblem(Coordinator.Contracts.ErrorCode.ReleaseRefused);
+        Assert.Equal("ReleaseRefused", put.Json.GetProperty("code").GetString());
+        Assert.Contains("enabled must be true or false", put.Text, StringComparison.Ordinal);
         Assert.Contains("\"verified\":true", off.Text, StringComparison.Ordinal);
         Assert.Equal(0, (await _app.EvaluateAsync("Search")).Count);
     }

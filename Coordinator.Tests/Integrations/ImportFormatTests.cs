@@ -88,7 +88,7 @@ public sealed class ImportFormatTests : IDisposable
         Assert.Equal(
             [
                 "FeatureManagement:Off=False", "FeatureManagement:On=True", "FeatureManagement:Some:EnabledFor:0:name=A",
-                "FeatureManagement:Some:RequirementType=Any", "Shop:Name=ours", "Shop:Sizes:0=S", "Shop:Text=[1]",
+                "FeatureManagement:Some:RequirementType=Any", "FeatureManagement:Some=", "Shop:Name=ours", "Shop:Sizes:0=S", "Shop:Text=[1]",
             ],
             Read().Where(setting => !setting.StartsWith("feature_management:", StringComparison.Ordinal)));
     }
