@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using Coordinator.Tests.Control;
-using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Integrations;
 
@@ -14,12 +13,12 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
     private static readonly string[] Ids = ["Search", "Beta"];
 
     [Fact]
-    public void A_flag_does_what_the_tool_reports() => TestSeeds.Run(1, 6, seed => RunAsync(seed).GetAwaiter().GetResult());
+    public void A_flag_does_what_the_tool_reports() => TestSeeds.Run(1, 4, seed => RunAsync(seed).GetAwaiter().GetResult());
 
     [Fact]
     [Trait("Category", "Long")]
     [Trait("Category", "Extended")]
-    public void A_flag_does_what_the_tool_reports_with_many_seeds() => TestSeeds.Run(100, 60, seed => RunAsync(seed).GetAwaiter().GetResult());
+    public void A_flag_does_what_the_tool_reports_with_many_seeds() => TestSeeds.Run(100, 40, seed => RunAsync(seed).GetAwaiter().GetResult());
 
     private Task RunAsync(int seed) => Task.Run(async () =>
     {

@@ -65,10 +65,10 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
         await using HttpTestSilo silo = await group.ServeAsync(options => options.CheckedPrefixes = [_app.Prod]);
         Assert.Contains("invalid", (await _app.RunAsync("flag", "list", "--prefix", _app.Prod)).Output, StringComparison.Ordinal);
 
-        HttpReply put = await silo.SendAsync("PUT", $"/v1/config/{_app.Prod}feature_management/feature_flags/Search/enabled", "off");
+        HttpReply put = await silo.SendAsync("PUT", $"/v1/config/{_app.Prod}feature_management/feature_flags/Search/enabled", "0");
         HttpReply off = await silo.SendAsync("POST", "/v1/flags/switch", $$"""{"prefix":"{{_app.Prod}}","id":"Search"}""");
 
-        Assert.Equal("ReleaseRefused", put.Json.GetProperty("code").GetString());
+        Assert.Equal("ReleaseRefused", put.Code);
         Assert.Contains("enabled must be true or false", put.Text, StringComparison.Ordinal);
         Assert.Contains("\"verified\":true", off.Text, StringComparison.Ordinal);
         Assert.Equal(0, (await _app.EvaluateAsync("Search")).Count);

@@ -1,7 +1,6 @@
 using System.Text;
 using Coordinator.Configuration;
 using Coordinator.Tests.Control;
-using Coordinator.Tests.Silo;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

@@ -1,5 +1,4 @@
 using Coordinator.Configuration;
-using Coordinator.Tests.Silo;
 using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Integrations;

@@ -316,6 +316,14 @@ internal sealed class ImportPlan
         _flags.Add(flag.Path);
         List<ConfigEntry> same = _keys.GetValueOrDefault(flag.Path) ?? [];
         _deleted.UnionWith(same.SkipLast(1).Select(entry => entry.Key));
+
+        // An export can change the order of the members, which is no reason to write the flag again.
+        if (same is [.., var stored] && JsonNode.DeepEquals(SettingsTransferExtensions.ToObject(stored), JsonSettingsFormat.ToNode(flag)))
+        {
+            _same++;
+            _unchanged.Add(stored);
+            return;
+        }
         Write(same.LastOrDefault(), flag);
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Settings;
@@ -11,7 +12,8 @@ namespace Coordinator.Configuration.Provider;
 internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorConfigurationOptions options) : IConfigurationSource
 {
     // The provider of the latest build, which the sources after this one read feature flags from.
-    private CoordinatorConfigurationProvider? _built;
+    [SuppressMessage("Performance", "CA1859", Justification = "The configuration owns and disposes of the provider.")]
+    private IConfigurationProvider? _built;
 
     private (string Prefix, string ClientSection) Origin => (prefix, options.ClientSection);
 
@@ -46,7 +48,10 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
             ? DefaultSettingsTransport.TryConnect(builder, client)
             : null;
         EarlierSources sources = new(earlier) { Root = builder as IConfigurationRoot };
-        return _built = new(prefix, options, client, StartupWaitBudget.Of(builder), own, CacheFileIn(builder), sources) { Transport = transport };
+        return _built = new CoordinatorConfigurationProvider(prefix, options, client, StartupWaitBudget.Of(builder), own, CacheFileIn(builder), sources)
+        {
+            Transport = transport,
+        };
     }
 
     /// <summary>
