@@ -1,6 +1,5 @@
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Threads;
-using Coordinator.Replica;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
 
