@@ -104,6 +104,7 @@ public sealed class BlockingWorkTests
             "CoordinatorConfiguration.PutJsonAsync", "CoordinatorClient.DisposeAsync", "CoordinatorSession.DisposeAsync",
             "HoldingHandle.DisposeAsync", "LeaseHandle.DisposeAsync", "KeptKey.DisposeAsync",
             "CoordinatorJobs.PauseAsync", "CoordinatorJobs.ResumeAsync", "CoordinatorJobs.RunNowAsync", "CoordinatorJobs.RemoveAsync", "JobRun.EndAsync",
+            "CoordinatorJobs.CancelWaitingRunsAsync",
             // These methods run code that the caller supplies or that needs the thread pool anyway.
             "HoldingHandle.RunAsync", "LeaseHandle.RunAsync", "KeptKey.get_Kept",
             // These methods are awaited only by other methods of the client, never by application code.
