@@ -13,37 +13,47 @@ internal static partial class OrdinarySettingDetector
         if (value is null)
             return false;
 
-        bool isQuantity = QuantityName().IsMatch(name) && (Number().IsMatch(value) || Duration().IsMatch(value));
-        if (isQuantity || bool.TryParse(value, out _) || OwnOption().IsMatch(name))
+        if (bool.TryParse(value, out _) || OwnOption().IsMatch(name))
             return true;
 
         // The names in such a section are labels, and say nothing about their values.
         if (SecretSection().IsMatch(name))
             return false;
 
-        bool isHost = Origin().IsMatch(value) || (HostName().IsMatch(name) && Host().IsMatch(value));
-        bool isDescription = DescriptionName().IsMatch(name) && PlainText().IsMatch(value);
-        return isHost || isDescription || Duration().IsMatch(value);
+        string words = SecretSettingDetector.SeparateWords(name);
+        bool isQuantity = QuantityName().IsMatch(words) && Number().IsMatch(value);
+        if (isQuantity || Duration().IsMatch(value) || Origin().IsMatch(value))
+            return true;
+
+        // In ApiKey:PaymentGatewayHost, the last name can say what the key is for.
+        if (SecretParent().IsMatch(name))
+            return false;
+
+        bool isHost = HostName().IsMatch(words) && Host().IsMatch(value);
+        return isHost || (DescriptionName().IsMatch(words) && PlainText().IsMatch(value));
     }
 
     [GeneratedRegex(
-        @"(lifetime|lifespan|expiry|expiration|expires(in|after)?|ttl|timeout|interval|duration|seconds|minutes|hours|days|length|size|count|attempts"
-        + @"|retries|iterations|limit|maxtokens|(?-i:Ms|_MS|_ms|Port|_PORT|_port))$",
+        "(?<![a-z])(life_?(time|span)|expiry|expiration|expires(_?in|_?after)?|ttl|time_?out|interval|duration|seconds|minutes|hours|days|length"
+        + "|size|count|attempts|retries|iterations|limit|max_?tokens|ms|port)$",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex QuantityName();
 
-    [GeneratedRegex("(domain|host|server)$", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    [GeneratedRegex("(?<![a-z])(domain|host)$", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex HostName();
 
     /// <summary>The path of a webhook is its secret, so only the path of a key or a file is a description.</summary>
     [GeneratedRegex(
-        "((?<!user[-_]?)name|issuer|audience|algorithm|type|scheme|provider|mode|policy|version|directory|folder|(key|secret|token|password)[-_]?(file|path)"
+        "(?<![a-z])((?<!user[-_]?)name|issuer|audience|algorithm|type|scheme|mode|policy|version|folder|(key|secret|token|password)[-_]?(file|path)"
         + "|file[-_]?path|token[-_]?endpoint)$",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex DescriptionName();
 
     [GeneratedRegex("(connection[-_]?strings|secrets|passwords|credentials|tokens|keys)([:/.]|__)", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex SecretSection();
+
+    [GeneratedRegex("(password|pwd|secret|credential|key|token)([:/.]|__)", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex SecretParent();
 
     [GeneratedRegex("^Coordinator:Secrets:(KeyFile|Prefixes(:[0-9]+)?)$", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex OwnOption();
@@ -57,7 +67,7 @@ internal static partial class OrdinarySettingDetector
     [GeneratedRegex(@"^[a-zA-Z][a-zA-Z0-9+]*://[\w.-]+(:[0-9]+)?/?\z")]
     private static partial Regex Origin();
 
-    [GeneratedRegex(@"^[\w.-]+(:[0-9]+)?\z")]
+    [GeneratedRegex(@"^(localhost|[\w-]+(\.[\w-]+)+)(:[0-9]+)?\z")]
     private static partial Regex Host();
 
     /// <summary>Matches a name, a path or a URL, but not a document, a query or a list of assignments.</summary>

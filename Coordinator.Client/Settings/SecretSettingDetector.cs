@@ -33,6 +33,9 @@ internal static partial class SecretSettingDetector
     /// </summary>
     public static bool HasKubernetesSecret(string file) => SecretKind().IsMatch(file);
 
+    /// <summary>Inserts an underscore before each capitalized word inside a name.</summary>
+    public static string SeparateWords(string name) => WordStart().Replace(name, "_");
+
     private static IEnumerable<(string Path, string? Value)> SettingsOf(string key, string? value) => value is not null && ParsedConfigEntry.MayBeJson(value)
         && ParsedConfigEntry.Read(new ConfigEntry { Key = key, Value = Encoding.UTF8.GetBytes(value) }, SettingPath.OfWholeKey(key), out _) is { } parsed
             ? parsed.Settings.Select(setting => (setting.Key, (string?)setting.Value))
@@ -40,7 +43,7 @@ internal static partial class SecretSettingDetector
 
     private static bool IsSecret(string name, string? value) => IsSecret(name) && !OrdinarySettingDetector.IsOrdinary(name, value);
 
-    private static bool IsSecret(string name) => Fragment().IsMatch(name) || Word().IsMatch(WordStart().Replace(name, "_"));
+    private static bool IsSecret(string name) => Fragment().IsMatch(name) || Word().IsMatch(SeparateWords(name));
 
     [GeneratedRegex(
         @"passw|passphrase|passcode|pwd|secret|token|credential|webhook|conn(ection)?[-_.]?str"

@@ -36,6 +36,14 @@ public sealed class SecretRedactorTests
     [InlineData("Card:Pin", "3600", "Order 136001 has pin%3D3600 and 3600.", "Order 136001 has pin%3D*** and ***.")]
     [InlineData("Db:Password", "correct.horse", "Wrong correct.horse.", "Wrong ***.")]
     [InlineData("ConnectionStrings:CacheHost", "cache.shop:6379", "No cache.shop:6379.", "No ***.")]
+    [InlineData("DB_PASSWORD_SQLSERVER", "Tr0ub4dor-3xyz", "Wrong Tr0ub4dor-3xyz.", "Wrong ***.")]
+    [InlineData("DB_PASSWORD_STAGING_HOST", "Tr0ub4dor-3xyz", "Wrong Tr0ub4dor-3xyz.", "Wrong ***.")]
+    [InlineData("ClientSecret:IdentityServer", "k7.Qx93", "Wrong k7.Qx93.", "Wrong ***.")]
+    [InlineData("ClientSecret:AzureActiveDirectory", "k7-Qx93", "Wrong k7-Qx93.", "Wrong ***.")]
+    [InlineData("ApiKey:PaymentProvider", "k7-Qx93", "Wrong k7-Qx93.", "Wrong ***.")]
+    [InlineData("ApiKey:TestMode", "k7-Qx93", "Wrong k7-Qx93.", "Wrong ***.")]
+    [InlineData("Secrets:BankAccount", "4829173650", "Wrong 4829173650.", "Wrong ***.")]
+    [InlineData("PasswordOfAccount", "4829173650", "Wrong 4829173650.", "Wrong ***.")]
     [InlineData("Secrets:Provider", "k7-Qx93", "Wrong k7-Qx93.", "Wrong ***.")]
     public void Secrets_and_their_credentials_are_removed_and_other_text_is_kept(string key, string value, string message, string expected)
     {

@@ -76,9 +76,16 @@ groups:
         annotations:
           summary: "Database {{ $labels.coordinator_database }} is unavailable"
 
-      # A server continues without another peer's database. If too many fail, CoordinatorGroupNotReady fires.
+      - alert: CoordinatorDatabaseMajorityDown
+        expr: avg(avg by (coordinator_database) (coordinator_database_available) > bool 0.5) <= 0.5
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No majority of the peers' databases is available"
+
+      # The two previous alerts cover the unavailable databases of a cluster with a database per peer.
       - alert: CoordinatorDatabaseUnusable
-        expr: coordinator_database_usable == 0 unless on (instance) coordinator_database_available == 0
+        expr: coordinator_database_refused == 1 or (coordinator_database_usable == 0 unless on (instance) coordinator_database_available == 0)
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -22,6 +22,10 @@ internal sealed record FeatureFlagOverride(string Key, string Section, string Id
     /// <summary>Returns whether an entry is an override or its fallback.</summary>
     public static bool IsStoredIn(ConfigEntry entry) => entry.ContentType == ContentType;
 
+    /// <summary>Returns whether an operation stores an override or a fallback that turns a flag off.</summary>
+    public static bool TurnsOff(Contracts.ConfigOperation operation) => operation.Put is { ContentType: ContentType } put
+        && (put.Value.Span.SequenceEqual("false"u8) || put.Value.Span.EndsWith("\"enabled\":false}"u8));
+
     /// <summary>Returns the overrides among the entries under a prefix. Each flag has at most one.</summary>
     public static IReadOnlyList<FeatureFlagOverride> ReadAll(IEnumerable<ConfigEntry> entries, string prefix) =>
     [

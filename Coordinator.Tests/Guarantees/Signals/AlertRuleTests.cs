@@ -30,7 +30,8 @@ public sealed class AlertRuleTests
         await AssertFiringAsync(servers, ServerDown, NoSpareServer, NoSparePeer, PeerNotRunning, $"{DatabaseDown} a");
 
         await servers.Databases[1].KillAsync();
-        await AssertFiringAsync(servers, ServerDown, NoSpareServer, PeerNotRunning, $"{DatabaseDown} a", $"{DatabaseDown} b", NotReady);
+        await AssertFiringAsync(
+            servers, ServerDown, NoSpareServer, PeerNotRunning, $"{DatabaseDown} a", $"{DatabaseDown} b", NotReady, "critical CoordinatorDatabaseMajorityDown");
 
         await servers.RepairAsync();
         await AssertFiringAsync(servers);

@@ -12,6 +12,9 @@ namespace Coordinator.Grains;
 /// </remarks>
 public partial class GroupGateway
 {
+    private const string NoLoadedDataText =
+        "This instance has not loaded the group's data. Use another instance, or stop all of them and run coordctl recover plan.";
+
     /// <summary>
     /// The guard that limits the silo to one snapshot request at a time. All groups of the silo share it.
     /// </summary>
@@ -41,7 +44,7 @@ public partial class GroupGateway
             while (true)
             {
                 if (await FindAsync(allowsStale ? LocateStaleSnapshotSource : LocateSnapshotSource, origin, abandoned) is not ServingPeer.Local target)
-                    return GetNotLocalReason(origin);
+                    return allowsStale ? Unsaved(ErrorCode.NoQuorum, NoLoadedDataText) : GetNotLocalReason(origin);
                 var future = new AwaitableSnapshotRequest { AllowsStale = allowsStale };
                 if (!target.Peer.TryPost(future))
                     return Unsaved(FullCode, OverloadedText);

@@ -8,7 +8,7 @@ namespace Coordinator.Grains;
 public partial class GroupGateway
 {
     private const string NoReplicaText = "No replica on this server could serve the watch in time.";
-    private const string LeaderOverdueText = "No primary instance is reachable from here, so the watch might miss changes. Resume it at its last event.";
+    private const string LeaderOverdueText = "This instance cannot reach the primary instance, so the watch might miss changes. Resume it on any instance.";
 
     /// <summary>How long a report from another silo can still name a leader that has failed.</summary>
     private static readonly TimeSpan StaleReportTime = TimeSpan.FromMilliseconds(500);
@@ -82,7 +82,10 @@ public partial class GroupGateway
         RejectWatchesWithoutLeader();
     }
 
-    /// <summary>Starts one wait for all watches when the leader is lost.</summary>
+    /// <summary>
+    /// Starts one wait for all watches when the leader is lost. The wait avoids the thread pool, because a replaced
+    /// primary instance awaits it before it can follow its successor.
+    /// </summary>
     private void TrackLeaderForWatches()
     {
         if (LocateLeader(isForwarded: false) is not null)
@@ -94,7 +97,7 @@ public partial class GroupGateway
         if (_isLeaderOverdue || _stopping.IsCancellationRequested)
             return;
         if (!Interlocked.Exchange(ref _isWaitingForLeader, true))
-            RunInBackground(EndWatchesWithoutLeaderAsync());
+            RunInBackground(SingleThreadTaskCombinators.Run(EndWatchesWithoutLeaderAsync));
     }
 
     private async Task EndWatchesWithoutLeaderAsync()
@@ -196,16 +199,14 @@ public partial class GroupGateway
         if (_stopping.IsCancellationRequested || (isGone && isOnlyHost))
             return EndOfWatch(ErrorCode.Stopping, NoReplicaText);
 
-        if (position.HasBegun && _isLeaderOverdue)
-            return EndOfWatch(ErrorCode.NoQuorum, LeaderOverdueText);
-
-        if (_time.GetElapsedTime(unservedSince) < _leaderTimeout)
-            return null;
-
         // This silo has no working replica and may not get one for a long time, but another silo can serve the watch.
-        if (isGone && _others is not null)
-            return EndOfWatch(ErrorCode.NotLeader, NoReplicaText);
-        return position.HasBegun ? null : EndOfWatch(ErrorCode.NoQuorum, NoReplicaText);
+        bool isElsewhere = isGone && _others is not null;
+        ErrorCode code = isElsewhere ? ErrorCode.NotLeader : ErrorCode.NoQuorum;
+        if (position.HasBegun && _isLeaderOverdue)
+            return EndOfWatch(code, LeaderOverdueText);
+
+        bool keepsWaiting = (position.HasBegun && !isElsewhere) || _time.GetElapsedTime(unservedSince) < _leaderTimeout;
+        return keepsWaiting ? null : EndOfWatch(code, NoReplicaText);
     }
 
     private WatchPage EndOfWatch(ErrorCode code, string message) => new() { Position = EmptyPosition(), Error = code, Message = message };

@@ -225,8 +225,13 @@ public partial class GroupGateway : IAsyncDisposable
         TrackLeaderForWatches();
     }
 
-    private FailureTolerance GetSpareServers(GroupStatusView view, IReadOnlyList<SiloFeatureLevel> levels) =>
-        IsReady ? Host.GetSpareServers(view).CappedByVersions(levels, view.FeatureLevel) : default;
+    private FailureTolerance GetSpareServers(GroupStatusView view, IReadOnlyList<SiloFeatureLevel> levels)
+    {
+        FailureTolerance spare = IsReady ? Host.GetSpareServers(view) : default;
+        if (view.Members.FirstOrDefault(member => member.Voter && !view.IsHealthy(member)) is { } voter)
+            spare = spare.CappedBy((spare.Failures, $"Peer {voter.PeerId} of group {_group} is unavailable or lagging, or its database is."));
+        return spare.CappedByVersions(levels, view.FeatureLevel);
+    }
 
     /// <summary>Notifies the listener if the session ended before the callback was registered.</summary>
     private async Task EndIfGoneAsync(SessionEndListeners.Listener listener)

@@ -58,6 +58,8 @@ internal sealed class GroupGauges : IDisposable
 
         OfDatabase("coordinator.database.usable", "{database}", "1 if this server's databases passed their last health check, otherwise 0.",
             health => health is { Available: true, Refusals.Count: 0 } ? 1 : 0);
+        OfDatabase("coordinator.database.refused", "{database}", "1 if one of this server's databases has a setting that blocks writes, otherwise 0.",
+            health => health.Refusals.Count > 0 ? 1 : 0);
         _meter.CreateObservableGauge("coordinator.database.available", MeasurePeerDatabases, "{database}",
             "1 if this server reaches the named database, otherwise 0. Only the Orleans host with a database per peer reports it.");
         OfDatabase("coordinator.database.snapshot.age",

@@ -81,6 +81,7 @@ internal static partial class ConfigurationProviderLogMessages
         "This instance's report on \"{Prefix}\" failed unexpectedly and will be retried. Until then, the instance might not validate changes")]
     public static partial void ReportFailed(ILogger log, Exception fault, string prefix);
 
-    [LoggerMessage(4346, LogLevel.Warning, "The feature flags of the application's configuration sources could not be read. {Reason}")]
-    public static partial void FlagsNotRead(ILogger log, string reason);
+    // The exception's message is omitted, because it can quote a secret.
+    [LoggerMessage(4346, LogLevel.Warning, "The application's feature flags could not be read, because a configuration source threw {ExceptionType}")]
+    public static partial void FlagsNotRead(ILogger log, string exceptionType);
 }

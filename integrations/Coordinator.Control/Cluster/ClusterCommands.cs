@@ -20,7 +20,9 @@ internal static class ClusterCommands
     public static Command Status()
     {
         Option<TimeSpan?> wait = CommandLineDurationFormat.Option(
-            "--wait", "Waits until any one dedicated server can stop without an outage. Exits with code 1 if that takes longer.", "2m or 90s");
+            "--wait",
+            "Waits until any one dedicated server can stop without an outage. Otherwise, exits with code 1, or 3 if no server responds.",
+            "2m or 90s");
         Command status =
             new("status",
                 "Shows whether the cluster is available, and each instance's role, version and warnings. "

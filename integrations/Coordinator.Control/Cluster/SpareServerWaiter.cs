@@ -5,7 +5,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>Implements "status --wait", which tells an operator when the next server can stop.</summary>
+/// <summary>Implements "status --wait", which returns when the next server can stop.</summary>
 internal static class SpareServerWaiter
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
@@ -15,6 +15,7 @@ internal static class SpareServerWaiter
     {
         using ApiClient api = GlobalOptions.OpenApi(parsed, client);
         long startedAt = Stopwatch.GetTimestamp();
+        HashSet<string> reported = [];
         while (true)
         {
             bool isLastAttempt = Stopwatch.GetElapsedTime(startedAt) >= limit;
@@ -30,7 +31,8 @@ internal static class SpareServerWaiter
             }
             catch (CoordinatorTimeoutException e) when (Stopwatch.GetElapsedTime(startedAt) < limit)
             {
-                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {e.Message} Trying again."));
+                if (reported.Add(e.Message))
+                    await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {e.Message} Trying again."));
             }
 
             await Task.Delay(PollInterval, cancelled);

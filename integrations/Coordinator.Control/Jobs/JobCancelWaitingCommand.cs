@@ -19,8 +19,10 @@ internal static class JobCancelWaitingCommand
             DateTimeOffset? time = TimeOptionFactory.Read(parsed, due);
             if (parsed.GetValue(partitions))
             {
-                return await JobCommands.ChangeAllAsync(
+                int code = await JobCommands.ChangeAllAsync(
                     client, parsed, job => job.Pending is not null, async (job, token) => await CancelAsync(client.Jobs, job, time, token) > 0, cancelled);
+                await JobCommands.ReportWaitingRunsAsync(client, parsed, cancelled);
+                return code;
             }
 
             string jobName = parsed.GetRequiredValue(name);

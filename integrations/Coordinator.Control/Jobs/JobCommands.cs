@@ -142,7 +142,7 @@ internal static class JobCommands
         return command;
     }
 
-    private static Task ReportWaitingRunsAsync(CoordinatorClient client, ParseResult parsed, CancellationToken cancelled)
+    public static Task ReportWaitingRunsAsync(CoordinatorClient client, ParseResult parsed, CancellationToken cancelled)
     {
         bool isPrefix = parsed.GetValue(Partitions);
         return WaitingRunNotice.WriteAsync(client.Jobs, isPrefix ? PartitionPrefixOf(parsed) : parsed.GetRequiredValue(Name), isPrefix, null, cancelled);

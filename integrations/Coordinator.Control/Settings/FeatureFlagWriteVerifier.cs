@@ -39,7 +39,8 @@ internal sealed class FeatureFlagWriteVerifier(CoordinatorConfiguration configur
             {
                 FeatureFlagSwitchResult switched =
                     await new FeatureFlagSwitcher(_store, configuration.Time, isOffline).SwitchAsync(prefix, id, isOn, isInList, cancelled);
-                return Describe($"{key} alone does not switch the flag, so the command also ran: coordctl flag {(isOn ? "on" : "off")} {id}.", switched);
+                string command = $"coordctl flag {(isOn ? "on" : "off")} {id} --prefix {prefix}";
+                return Describe($"{key} alone does not switch the flag, so the command also ran: {command}.", switched);
             }
 
             if (isIneffective)

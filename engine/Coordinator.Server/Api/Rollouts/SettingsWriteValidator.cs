@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings.Flags;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Settings;
 using Coordinator.Grains;
@@ -190,9 +191,18 @@ internal static class SettingsWriteValidator
             : published[change.Key].Any(value => RolloutSettingValue.AreEqual(value, change.After))));
     }
 
-    private static bool IsChecked(ConfigOperation operation, IReadOnlyList<string> prefixes) =>
-        TargetOf(operation) is { Length: > 0 } target && !ReleaseNames.IsRelease(target) && !PartitionedServiceKeyNames.IsRecord(target)
-            && prefixes.Any(prefix => operation.DeletePrefix is null ? SettingPrefix.CanMatch(prefix, target) : SettingPrefix.Overlaps(prefix, target));
+    private static bool IsChecked(ConfigOperation operation, IReadOnlyList<string> prefixes)
+    {
+        string target = TargetOf(operation);
+        if (target.Length == 0 || ReleaseNames.IsRelease(target) || PartitionedServiceKeyNames.IsRecord(target))
+            return false;
+
+        // A flag must turn off during an incident, when some instances might not respond.
+        if (FeatureFlagOverride.TurnsOff(operation))
+            return false;
+
+        return prefixes.Any(prefix => operation.DeletePrefix is null ? SettingPrefix.CanMatch(prefix, target) : SettingPrefix.Overlaps(prefix, target));
+    }
 
     /// <summary>Returns the key or prefix that an operation writes, or an empty string for a read.</summary>
     private static string TargetOf(ConfigOperation operation) => operation.Put?.Key ?? operation.Delete?.Key ?? operation.DeletePrefix?.Prefix ?? "";

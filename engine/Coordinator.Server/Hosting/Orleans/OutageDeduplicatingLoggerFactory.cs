@@ -28,7 +28,7 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
 
     private static readonly TimeSpan RepeatInterval = TimeSpan.FromMinutes(1);
 
-    private readonly Dictionary<(string Category, int EventId), long> _loggedAt = [];
+    private readonly Dictionary<(string Category, int EventId, LogLevel Level), long> _loggedAt = [];
     private readonly ILoggerFactory _inner;
     private readonly ILogger _log;
     private readonly Lazy<DatabaseOutageTracker> _outage;
@@ -117,13 +117,15 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
     }
 
     /// <summary>Returns whether Orleans has logged the event recently, and otherwise records the time.</summary>
-    private bool WasLoggedRecently(string category, int eventId)
+    private bool WasLoggedRecently(string category, int eventId, LogLevel level)
     {
+        // Orleans logs some events, such as a late timer, in several categories. The ID 0 identifies no event.
+        (string, int, LogLevel) key = (eventId == 0 ? category : "", eventId, level);
         lock (_loggedAt)
         {
-            if (_loggedAt.TryGetValue((category, eventId), out long last) && Time.GetElapsedTime(last) < RepeatInterval)
+            if (_loggedAt.TryGetValue(key, out long last) && Time.GetElapsedTime(last) < RepeatInterval)
                 return true;
-            _loggedAt[(category, eventId)] = Time.GetTimestamp();
+            _loggedAt[key] = Time.GetTimestamp();
             return false;
         }
     }
@@ -163,7 +165,7 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
                 return owner.IsRepeated(eventId, state);
             if (level is not (LogLevel.Warning or LogLevel.Error))
                 return false;
-            return owner.IsExpected(category, eventId, state, exception, formatter) || owner.WasLoggedRecently(category, eventId);
+            return owner.IsExpected(category, eventId, state, exception, formatter) || owner.WasLoggedRecently(category, eventId, level);
         }
     }
 }

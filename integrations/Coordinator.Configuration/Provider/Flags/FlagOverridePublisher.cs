@@ -97,7 +97,7 @@ internal sealed class FlagOverridePublisher(
         // A source that cannot list its settings must not keep the application from receiving other changes.
         catch (Exception e)
         {
-            ConfigurationProviderLogMessages.FlagsNotRead(log, e.Message);
+            ConfigurationProviderLogMessages.FlagsNotRead(log, e.GetType().Name);
             return FeatureFlagOverrideApplier.Apply(new LayeredSettings([stored]));
         }
     }

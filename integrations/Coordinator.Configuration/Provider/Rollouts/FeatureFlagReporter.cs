@@ -68,7 +68,7 @@ internal sealed class FeatureFlagReporter(IRolloutTarget own, ILogger log)
         // A source that cannot list its settings must not prevent the report, which then marks the flags as unknown.
         catch (Exception e)
         {
-            ConfigurationProviderLogMessages.FlagsNotRead(log, e.Message);
+            ConfigurationProviderLogMessages.FlagsNotRead(log, e.GetType().Name);
             return new ReportInstance();
         }
     }
