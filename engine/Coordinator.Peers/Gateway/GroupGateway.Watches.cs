@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Coordinator.Contracts;
 using Coordinator.Peers;
+using Coordinator.Peers.Threads;
 using Coordinator.Replica;
 
 namespace Coordinator.Grains;
@@ -13,9 +14,10 @@ public partial class GroupGateway
     /// <summary>How long a report from another silo can still name a leader that has failed.</summary>
     private static readonly TimeSpan StaleReportTime = TimeSpan.FromMilliseconds(500);
 
+    private readonly Lock _leaderTimerGate = new();
     private int _watchesBegun;
     private bool _isMovingWatches;
-    private bool _isWaitingForLeader;
+    private ITimer? _leaderTimer;
 
     /// <summary>Whether this silo has had no leader for as long as a request waits for one.</summary>
     private volatile bool _isLeaderOverdue;
@@ -83,29 +85,41 @@ public partial class GroupGateway
     }
 
     /// <summary>
-    /// Starts one wait for all watches when the leader is lost. The wait avoids the thread pool, because a replaced
-    /// primary instance awaits it before it can follow its successor.
+    /// Runs one timer for all watches while there is no leader. Disposal would have to await a background task, which
+    /// a starved thread pool cannot end.
     /// </summary>
     private void TrackLeaderForWatches()
     {
-        if (LocateLeader(isForwarded: false) is not null)
+        long changes;
+        // Repeat after a concurrent change, whose result this call might have overwritten.
+        do
         {
-            _isLeaderOverdue = false;
-            return;
+            changes = Changes;
+            SetLeaderTimer(isRunning: !_stopping.IsCancellationRequested && LocateLeader(isForwarded: false) is null);
         }
-
-        if (_isLeaderOverdue || _stopping.IsCancellationRequested)
-            return;
-        if (!Interlocked.Exchange(ref _isWaitingForLeader, true))
-            RunInBackground(SingleThreadTaskCombinators.Run(EndWatchesWithoutLeaderAsync));
+        while (changes != Changes);
     }
 
-    private async Task EndWatchesWithoutLeaderAsync()
+    private void SetLeaderTimer(bool isRunning)
     {
-        _isLeaderOverdue = await FindLeaderAsync(NewOrigin(), CancellationToken.None) is null;
-        Volatile.Write(ref _isWaitingForLeader, false);
+        lock (_leaderTimerGate)
+        {
+            if (isRunning)
+            {
+                _leaderTimer ??= SingleThreadTimeProvider.For(_time).CreateTimer(_ => OnLeaderOverdue(), null, _leaderTimeout, Timeout.InfiniteTimeSpan);
+                return;
+            }
 
-        // The leader can have changed again since the wait ended.
+            _leaderTimer?.Dispose();
+            _leaderTimer = null;
+            _isLeaderOverdue = false;
+        }
+    }
+
+    private void OnLeaderOverdue()
+    {
+        _isLeaderOverdue = true;
+        // A leader can have appeared since the timer fired.
         TrackLeaderForWatches();
         if (_isLeaderOverdue)
             RejectWatchesWithoutLeader();
