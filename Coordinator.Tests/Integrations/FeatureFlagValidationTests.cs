@@ -74,6 +74,23 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
         Assert.Equal(0, (await _app.EvaluateAsync("Search")).Count);
     }
 
+    [Fact]
+    public async Task A_flag_under_a_checked_prefix_turns_off_while_an_instance_is_unresponsive()
+    {
+        await group.Client.Configuration.ImportAsync(_app.Prod, SettingsFile.Parse(Encoding.UTF8.GetBytes(WithFilter(Targeting(100)))));
+        await _app.StartAsync("{}");
+        await using HttpTestSilo silo = await group.ServeAsync(options => options.CheckedPrefixes = [_app.Prod]);
+        Coordinator.Contracts.ReportInstance paused = new() { Instance = "paused", Name = "paused", Prefix = _app.Prod, NextMs = 60_000, JoinsDrafts = true };
+        await group.Client.Cluster.RequestAsync(new Coordinator.Contracts.ClusterRequest { ReportInstance = paused }, CancellationToken.None);
+
+        HttpReply put = await silo.SendAsync("PUT", $"/v1/config/{_app.Prod}Size", "1");
+        HttpReply off = await silo.SendAsync("POST", "/v1/flags/switch", $$"""{"prefix":"{{_app.Prod}}","id":"Search"}""");
+
+        Assert.Equal("ReleaseNotChecked", put.Code);
+        Assert.Contains("\"verified\":false", off.Text, StringComparison.Ordinal);
+        await UntilAsync(async () => (await _app.EvaluateAsync("Search")).Count == 0);
+    }
+
     private static string WithFilter(string filter) => ListOf($$"""{"id":"Search","enabled":true,"conditions":{"client_filters":[{{filter}}]} }""");
 
     private async Task<ReleaseCheck> RollOutAsync(string file) =>
