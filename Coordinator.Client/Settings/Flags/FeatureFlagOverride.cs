@@ -53,7 +53,7 @@ internal sealed record FeatureFlagOverride(string Key, string Section, string Id
         if (!SettingPath.IsPart(id))
             return null;
 
-        // Of two spellings of a key, the later write wins. The stored definition therefore stays unchanged.
+        // If a key has two spellings, the later write wins. The stored definition therefore stays unchanged.
         HashSet<string> taken = [.. flags.Entries.Where(entry => !IsStoredIn(entry)).Select(entry => entry.Key)];
         taken.Add(SettingPath.ToKey(flags.Prefix, SettingPath.Join(FeatureFlagList.EarlierSection, id)));
         string? key = SettingPath.Separators.Select(separator => flags.Prefix + FeatureFlagList.EarlierSection + separator + id)

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Settings.Flags;
 
-/// <summary>What the instances report after a feature flag was switched.</summary>
+/// <summary>The state that the instances report after a feature flag was switched.</summary>
 /// <param name="Revision">The revision of the write, or 0 if nothing had to be written.</param>
 /// <param name="Instances">The states that instances have reported at that revision or later.</param>
 /// <param name="Conflict">A message that names the sources that prevent the requested state, or null.</param>
