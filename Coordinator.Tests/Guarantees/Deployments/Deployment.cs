@@ -93,6 +93,9 @@ internal abstract class Deployment : IAsyncDisposable
 
     public virtual Task KillFirstDatabaseAsync() => _databases[0].KillAsync();
 
+    /// <summary>Kills the only database, or all databases except the leader's.</summary>
+    public virtual Task KillMajorityOfDatabasesAsync() => _databases[0].KillAsync();
+
     /// <summary>Starts or resumes the failed processes, and waits until they serve requests.</summary>
     public abstract Task StartProcessesAsync();
 

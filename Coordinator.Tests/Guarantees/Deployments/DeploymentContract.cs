@@ -19,6 +19,9 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
 {
     private static readonly TimeSpan OutageTtl = TimeSpan.FromMinutes(2);
 
+    /// <summary>The time after the last request in which a group with default options stops its heartbeats.</summary>
+    private static readonly TimeSpan TimeToQuiesce = TimeSpan.FromSeconds(5);
+
     [Fact]
     public Task The_leader_stops() => TakeOverAsync(deployment => deployment.SignalLeaderAsync(UnixSignal.Terminate), EventKind.Planned);
 
@@ -46,6 +49,15 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
     public Task All_database_disks_are_full() => RunAsync(async deployment =>
         await new GuaranteesScenario(await deployment.ConnectAsync(OutlastOutage), await deployment.ConnectAsync(OutlastOutage), OutageTtl)
             .RunAsync(() => Task.WhenAll(deployment.Databases.Select(FillDiskAsync))));
+
+    /// <summary>No request reveals this failure, so the processes must detect it.</summary>
+    [Fact]
+    public Task Most_databases_crash_while_the_cluster_is_idle() => fixture.RunIdleAsync(KindOf(GetType()), output, async deployment =>
+    {
+        await Task.Delay(TimeToQuiesce);
+        await deployment.KillMajorityOfDatabasesAsync();
+        await HealthObserver.AssertNotHealthyAsync(deployment.SignalSources);
+    });
 
     [Fact]
     public Task All_processes_are_killed() => RestartAsync(_ => Task.CompletedTask);

@@ -19,7 +19,15 @@ public sealed class DeploymentFixture : IAsyncLifetime
             await deployment.DisposeAsync();
     }
 
-    internal async Task RunAsync(DeploymentKind kind, EventKind eventKind, ITestOutputHelper output, Func<Deployment, Task> test)
+    internal Task RunAsync(DeploymentKind kind, EventKind eventKind, ITestOutputHelper output, Func<Deployment, Task> test) =>
+        RunAsync(kind, eventKind, output, whileIdle: null, test);
+
+    /// <summary>Runs an event without the writes with which the fixture otherwise judges the health checks.</summary>
+    internal Task RunIdleAsync(DeploymentKind kind, ITestOutputHelper output, Func<Deployment, Task> test) =>
+        RunAsync(kind, EventKind.HealsItself, output, test, whileObserved: _ => Task.CompletedTask);
+
+    private async Task RunAsync(
+        DeploymentKind kind, EventKind eventKind, ITestOutputHelper output, Func<Deployment, Task>? whileIdle, Func<Deployment, Task> whileObserved)
     {
         bool isNew = _deployment is null;
         Deployment deployment = _deployment ??= Deployment.Create(kind);
@@ -27,10 +35,12 @@ public sealed class DeploymentFixture : IAsyncLifetime
         {
             if (isNew)
                 await deployment.StartAsync();
+            if (whileIdle is not null)
+                await whileIdle(deployment);
 
             await using (HealthObserver health = new(() => deployment.SignalSources))
             {
-                await test(deployment);
+                await whileObserved(deployment);
                 await deployment.RepairAsync();
                 await health.AssertTrueAsync();
                 await deployment.AssertSpareServersAsync();

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Guarantees.Signals;
+using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Guarantees.Deployments;
 
@@ -60,12 +61,13 @@ internal sealed class ServerDeployment(DeploymentKind kind) : Deployment
     public override async Task CutLeaderFromDatabaseAsync()
     {
         JsonElement leader = await FindLeaderAsync();
-        await (kind switch
-        {
-            DeploymentKind.SharedDatabase => _routes[_leader].CutAsync(),
-            DeploymentKind.DatabasePerPeer => Databases[IndexOf(leader, "database")].KillAsync(),
-            _ => Databases[_leader].KillAsync(),
-        });
+        await (kind == DeploymentKind.SharedDatabase ? _routes[_leader].CutAsync() : DatabaseOf(leader).KillAsync());
+    }
+
+    public override async Task KillMajorityOfDatabasesAsync()
+    {
+        PostgresServer? survivor = Databases.Count == 1 ? null : DatabaseOf(await FindLeaderAsync());
+        await Task.WhenAll(Databases.Where(database => database != survivor).Select(database => database.KillAsync()));
     }
 
     public override string TakeNewLog()
@@ -188,6 +190,8 @@ internal sealed class ServerDeployment(DeploymentKind kind) : Deployment
             return JsonSerializer.SerializeToElement(new { error = e.Message });
         }
     }
+
+    private PostgresServer DatabaseOf(JsonElement peer) => Databases[IndexOf(peer, kind == DeploymentKind.DatabasePerPeer ? "database" : "silo")];
 
     private int IndexOf(JsonElement peer, string property) =>
         peer.TryGetProperty(property, out JsonElement name) ? _servers.FindIndex(server => server.Name == name.GetString()) : -1;

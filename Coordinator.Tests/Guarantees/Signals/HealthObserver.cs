@@ -27,6 +27,20 @@ internal sealed class HealthObserver : IAsyncDisposable
         _sampling = Task.Run(SampleAsync);
     }
 
+    /// <summary>Asserts that all processes stop reporting Healthy in time, without sending any other request.</summary>
+    public static async Task AssertNotHealthyAsync(IEnumerable<ISignalSource> sources)
+    {
+        long failedAt = Stopwatch.GetTimestamp();
+        foreach (ISignalSource source in sources)
+        {
+            while (await source.IsHealthyAsync(CancellationToken.None))
+            {
+                TimingAssert.True(Stopwatch.GetElapsedTime(failedAt) <= DetectionTime, $"{source.Name} is still Healthy after {DetectionTime}.");
+                await Task.Delay(Interval);
+            }
+        }
+    }
+
     /// <summary>Call this method after the event's failure has been repaired.</summary>
     public async Task AssertTrueAsync()
     {
