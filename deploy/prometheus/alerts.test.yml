@@ -114,3 +114,18 @@ tests:
       - alertname: CoordinatorInvalidOptions
         eval_time: 7m
         exp_alerts: []
+  - interval: 15s
+    input_series:
+      # Only server a cannot reach database b. Database c has failed.
+      - { series: 'coordinator_database_available{instance="a",coordinator_database="b"}', values: '0x40' }
+      - { series: 'coordinator_database_available{instance="b",coordinator_database="b"}', values: '1x40' }
+      - { series: 'coordinator_database_available{instance="c",coordinator_database="b"}', values: '1x40' }
+      - { series: 'coordinator_database_available{instance="a",coordinator_database="c"}', values: '1x4 0x36' }
+      - { series: 'coordinator_database_available{instance="b",coordinator_database="c"}', values: '1x4 0x36' }
+      - { series: 'coordinator_database_available{instance="c",coordinator_database="c"}', values: '0x40' }
+    alert_rule_test:
+      - alertname: CoordinatorPeerDatabaseUnreachable
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, coordinator_database: b }
+            exp_annotations: { summary: "Server a cannot reach database b" }

@@ -76,6 +76,13 @@ groups:
         annotations:
           summary: "Database {{ $labels.coordinator_database }} is unavailable"
 
+      - alert: CoordinatorPeerDatabaseUnreachable
+        expr: coordinator_database_available == 0 and on (coordinator_database) avg by (coordinator_database) (coordinator_database_available) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot reach database {{ $labels.coordinator_database }}"
+
       - alert: CoordinatorDatabaseMajorityDown
         expr: avg(avg by (coordinator_database) (coordinator_database_available) > bool 0.5) <= 0.5
         for: 1m
@@ -83,7 +90,7 @@ groups:
         annotations:
           summary: "No majority of the peers' databases is available"
 
-      # The two previous alerts cover the unavailable databases of a cluster with a database per peer.
+      # The three previous alerts cover the unavailable databases of a cluster with a database per peer.
       - alert: CoordinatorDatabaseUnusable
         expr: coordinator_database_refused == 1 or (coordinator_database_usable == 0 unless on (instance) coordinator_database_available == 0)
         for: 1m

@@ -353,7 +353,7 @@ public sealed class ReplicaMachine
     public void Submit(CommandTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
-        if (IsLeader && ticket.Command.AdvanceTime is not null && State.NextDueUs == long.MaxValue)
+        if (IsLeader && ticket is { Command.AdvanceTime: not null, IsProbe: false } && State.NextDueUs == long.MaxValue)
         {
             // The state has no pending deadlines, so the replicated clock (log time) does not need to advance. Complete
             // the command without a log entry (safety rule 12).

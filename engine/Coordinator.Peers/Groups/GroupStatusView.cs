@@ -181,6 +181,9 @@ internal sealed class GroupStatusView
     /// <summary>Returns whether the member has caught up and reports no problem with its database.</summary>
     public bool IsHealthy(MemberFact member) => HasCaughtUp(member) && FactOf(member)!.Detail.Length == 0;
 
+    /// <summary>Returns whether the member still takes part, although it reports a problem with its database.</summary>
+    public bool RunsWithoutDatabase(MemberFact member) => FactOf(member) is { Detail.Length: > 0 } fact && PeerStatusMapper.Runs(fact);
+
     /// <summary>Returns a sort key that ranks more up-to-date peers higher.</summary>
     public static (bool, Term, long) Rank(ReplicaStatus status) =>
         (status.Service == ServiceState.Running, status.Term, status.AppliedIndex);

@@ -185,6 +185,12 @@ internal sealed class HostedGroup : IGatewayHost, IAsyncDisposable
     }
 
     /// <summary>
+    /// Makes the local leader write an entry that has no effect. If too few peers can store it, the leader then loses
+    /// its quorum, as it would with a caller's write.
+    /// </summary>
+    public void ProbeWithWrite() => Gateway.Leader()?.TryPost(new AwaitableCommand(new Command { AdvanceTime = new AdvanceTime() }) { IsProbe = true });
+
+    /// <summary>
     /// Starts an election immediately on the peer with the longest log, if no peer knows a leader. Use this method only
     /// in a process that runs all peers.
     /// </summary>

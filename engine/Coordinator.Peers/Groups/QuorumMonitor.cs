@@ -36,6 +36,12 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
             _ = group.Gateway.ReachLeaderAsync();
             return true;
         }
+        if (LacksDatabasesForQuorum(group))
+        {
+            // Heartbeats and reads succeed without the followers' databases, so only a write reveals the loss.
+            group.ProbeWithWrite();
+            return true;
+        }
         _since.Remove(group);
         _starting.Remove(group);
         if (_reported.Remove(group) && _reported.Count == 0)
@@ -77,6 +83,18 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     /// </summary>
     private static bool IsQuiescedWithoutQuorum(HostedGroup group) => group.Gateway.Leader()?.Status.IsQuiesced == true
         && group.View().Voters() is var (voters, caughtUp) && caughtUp * 2 <= voters;
+
+    /// <summary>Returns whether the leader is local, and unavailable databases leave it too few voters.</summary>
+    private static bool LacksDatabasesForQuorum(HostedGroup group)
+    {
+        if (group.Gateway.Leader() is null)
+            return false;
+
+        GroupStatusView view = group.View();
+        MemberFact[] voters = [.. view.Members.Where(member => member.Voter)];
+        bool hasMajority = voters.Count(view.IsHealthy) * 2 > voters.Length;
+        return !hasMajority && voters.Any(view.RunsWithoutDatabase);
+    }
 
     private static bool IsOnlyPeerStarting(GroupStatusView view) =>
         view.Members is [var only] && view.FactOf(only) is { } fact && (fact.State == "comparing" || PeerStatusMapper.Runs(fact));

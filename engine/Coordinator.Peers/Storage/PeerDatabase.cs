@@ -21,6 +21,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     private readonly PeerActivationStore _activations;
     private readonly PeerDatabaseOptions _options;
     private readonly DatabaseHealthMonitor _monitor;
+    private readonly IdleDatabasePinger _pinger;
     private readonly ConcurrentDictionary<object, bool> _runningPeers = [];
     private BatchingPeerWriter _writer;
     private PeerEpochReader _epochs;
@@ -36,6 +37,7 @@ public sealed class PeerDatabase : IAsyncDisposable
         _epochs = new PeerEpochReader(connections, Threads, log);
         Identity = new DatabaseIdentityMonitor(() => ReadMomentAsync(CancellationToken.None));
         _monitor = new DatabaseHealthMonitor(connections, options, health => HealthChanged?.Invoke(health), Identity.Refresh, log);
+        _pinger = new IdleDatabasePinger(connections, _monitor, () => !_runningPeers.IsEmpty, log);
     }
 
     /// <summary>Occurs on the health check loop when the result of a check differs from the previous result.</summary>
@@ -466,6 +468,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _schema.Dispose();
+        await _pinger.DisposeAsync();
         await _monitor.DisposeAsync();
         await _writer.DisposeAsync();
         await _epochs.DisposeAsync();

@@ -15,6 +15,9 @@ public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
     /// <summary>The serialized command, which becomes the data of the log entry.</summary>
     public ReadOnlyMemory<byte> Payload { get; private set; } = payload;
 
+    /// <summary>Whether the command tests the peers' storage, so it must be logged even if it has no effect.</summary>
+    internal bool IsProbe { get; init; }
+
     /// <summary>The index at which the leader appended the command, or 0 if it has not been appended.</summary>
     internal long EntryIndex { get; set; }
 

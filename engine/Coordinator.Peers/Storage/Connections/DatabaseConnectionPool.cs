@@ -188,12 +188,12 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
             : ConnectAsync(cancellationToken);
 
     /// <summary>Runs a health check, even if the last health check rejected the server.</summary>
-    public Task<T> CheckAsync<T>(Func<NpgsqlConnection, Task<T>> check, CancellationToken cancellationToken) => TakeTurnAsync(
+    public Task<T> CheckAsync<T>(Func<NpgsqlConnection, Task<T>> check, TimeSpan timeout, CancellationToken cancellationToken) => TakeTurnAsync(
         _checking,
         async () =>
         {
             await using NpgsqlConnection connection = await ConnectAsync(cancellationToken);
-            return await RunAsync(connection, check, CommandTimeout, cancellationToken);
+            return await RunAsync(connection, check, timeout, cancellationToken);
         },
         cancellationToken);
 

@@ -110,7 +110,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
     {
         try
         {
-            DatabaseHealth found = await _connections.CheckAsync(ReadAsync, _stopping.Token);
+            DatabaseHealth found = await _connections.CheckAsync(ReadAsync, _connections.CommandTimeout, _stopping.Token);
             _connections.Outage.End(_log);
             return found;
         }

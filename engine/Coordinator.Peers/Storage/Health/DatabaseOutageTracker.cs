@@ -29,6 +29,7 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
     private volatile string? _description;
     private volatile string? _fullDisk;
     private volatile string? _blocked;
+    private bool _hasResponded;
     private long _since;
 
     /// <summary>Occurs when <see cref="Problem"/> changes. A handler must not block.</summary>
@@ -145,6 +146,7 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
     /// <summary>Reports that the database has responded. The outage continues while commits are blocked.</summary>
     public void End(ILogger log)
     {
+        Volatile.Write(ref _hasResponded, true);
         if (Problem is not null)
             UpdateBlocked(log);
         if (_description is null || IsBlocked)
@@ -158,6 +160,9 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
         }
         Changed?.Invoke();
     }
+
+    /// <summary>Returns whether the database has responded since the previous call.</summary>
+    public bool TakeHasResponded() => Interlocked.Exchange(ref _hasResponded, false);
 
     private void UpdateBlocked(ILogger log)
     {
