@@ -39,21 +39,24 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Peer
         string text = this.GetPrimaryKeyString();
         if (PeerStorageLocations.ParseKey(text) is not { Peer.Value: > 0 } key || groups.ElementAtOrDefault(key.Group) is not { } group)
             throw new ArgumentException($"'{text}' is not a valid peer key.");
-        IGrainContext context = GrainContext;
+
         // Do no I/O here. A grain activation times out after 30 s, and a database can be unavailable for longer.
+        IGrainContext context = GrainContext;
         _group = group;
-        _peer = group.StartHosting(
-            key,
-            why => context.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, why)),
-            to =>
-            {
-                context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = to });
-                _moving.Cancel();
-            });
+        _peer = group.StartHosting(key, Deactivate, MigrateTo);
+
         // The peer can outlive this grain, whose pending calls would then block the silo's stop.
         _siloStop = handover.Deactivating.UnsafeRegister(_ => _moving.Cancel(), null);
         _ = _peer.StopAfterAsync(context.Deactivated);
         return Task.CompletedTask;
+
+        void Deactivate(string reason) => context.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, reason));
+
+        void MigrateTo(SiloAddress silo)
+        {
+            context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = silo });
+            _moving.Cancel();
+        }
     }
 
     public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
@@ -76,6 +79,7 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Peer
     public async Task<byte[]> ServeForwardedAsync(byte[] request, CancellationToken abandoned)
     {
         ForwardedRequest parsed = ForwardedRequest.Parser.ParseFrom(request);
+
         // Cancel the request when the grain migrates, because Orleans moves a grain only after the grain's calls have
         // completed. Stopping this peer is not enough, because another local peer may be serving the request. Such a
         // request can wait indefinitely, for example when a client is waiting to win an election.

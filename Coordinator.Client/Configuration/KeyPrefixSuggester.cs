@@ -64,8 +64,14 @@ internal static class KeyPrefixSuggester
 
     private static string FolderOf(string key)
     {
-        int end = key.AsSpan().IndexOfAny('/', ':') + 1, underscores = key.IndexOf("__", StringComparison.Ordinal) + 2;
-        return underscores > 1 && (end == 0 || underscores < end) ? key[..underscores] : end == 0 ? key : key[..end];
+        int separator = key.AsSpan().IndexOfAny('/', ':');
+        int underscores = key.IndexOf("__", StringComparison.Ordinal);
+
+        bool areUnderscoresFirst = underscores >= 0 && (separator < 0 || underscores < separator);
+        if (areUnderscoresFirst)
+            return key[..(underscores + 2)];
+
+        return separator < 0 ? key : key[..(separator + 1)];
     }
 
     private static string Plain(string prefix) => prefix.TrimEnd('/', ':', '_').ToUpperInvariant();

@@ -42,15 +42,28 @@ public sealed record HoldingDescription
 
     /// <summary>Returns a one-line summary of the holders and waiters.</summary>
     /// <returns>The summary, which is intended for display.</returns>
-    public override string ToString() =>
-        $"\"{Name}\" is {(Kind == HoldingKind.Election ? "led" : "held")} by {(Holders.Count == 0 ? "no one" : string.Join(", ", Holders))}"
-            + $"{(HoldersLeftOut > 0 ? $" and {HoldersLeftOut} others" : "")}; "
-        + (Delay > TimeSpan.Zero ? $"it is unavailable for another {DurationFormat.Of(Delay)} after its last holder; " : "")
-        + $"{Waiters.Count + WaitersLeftOut} {(Waiters.Count + WaitersLeftOut == 1 ? "request is" : "requests are")} waiting."
-        + (Kind == HoldingKind.Lease && Holders is [{ Remaining: { } left }]
-            ? $" Unless it is renewed, the lease expires after the cluster has run for another {DurationFormat.Of(left)}. "
-                + "Time during which no server or hosting instance runs does not count."
-            : "");
+    public override string ToString()
+    {
+        string verb = Kind == HoldingKind.Election ? "led" : "held";
+        string holders = Holders.Count == 0 ? "no one" : string.Join(", ", Holders);
+        if (HoldersLeftOut > 0)
+            holders += $" and {HoldersLeftOut} others";
+
+        string summary = $"\"{Name}\" is {verb} by {holders}; ";
+        if (Delay > TimeSpan.Zero)
+            summary += $"it is unavailable for another {DurationFormat.Of(Delay)} after its last holder; ";
+
+        int waiters = Waiters.Count + WaitersLeftOut;
+        summary += $"{waiters} {(waiters == 1 ? "request is" : "requests are")} waiting.";
+
+        if (Kind == HoldingKind.Lease && Holders is [{ Remaining: { } left }])
+        {
+            summary += $" Unless it is renewed, the lease expires after the cluster has run for another {DurationFormat.Of(left)}. "
+                + "Time during which no server or hosting instance runs does not count.";
+        }
+
+        return summary;
+    }
 
     internal static HoldingDescription Of(LockInfo info) => new()
     {

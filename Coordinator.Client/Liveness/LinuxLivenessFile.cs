@@ -32,14 +32,24 @@ internal sealed class LinuxLivenessFile : LivenessFile
         int descriptor = LinuxFileInterop.Open(path, LinuxFileInterop.NonBlocking | LinuxFileInterop.CloseOnExec, UnixFileMode.None);
         if (descriptor < 0)
             return false;
-        // The first read avoids locking a new file before its creator does. Only the read under the lock is proof,
-        // because a living creator can empty and unlock the file in between.
-        bool hasExited = LinuxFileInterop.StatusOf(descriptor) is { } status && status.IsPrivate(LinuxFileInterop.RegularFile)
-            && Contains(descriptor, status.Identity)
-            && LinuxFileInterop.Lock(descriptor, LinuxFileInterop.TryLockShared) == 0
-            && Contains(descriptor, status.Identity);
+
+        bool hasExited = IsAbandoned(descriptor);
         _ = LinuxFileInterop.Close(descriptor);
         return hasExited;
+    }
+
+    private static bool IsAbandoned(int descriptor)
+    {
+        if (LinuxFileInterop.StatusOf(descriptor) is not { } status || !status.IsPrivate(LinuxFileInterop.RegularFile))
+            return false;
+
+        // The first read avoids locking a new file before its creator does.
+        if (!Contains(descriptor, status.Identity))
+            return false;
+
+        // Only the read under the lock is proof, because a living creator can empty and unlock the file in between.
+        bool hasLock = LinuxFileInterop.Lock(descriptor, LinuxFileInterop.TryLockShared) == 0;
+        return hasLock && Contains(descriptor, status.Identity);
     }
 
     public override void Dispose()

@@ -49,6 +49,7 @@ internal abstract class LivenessFolder(string path)
     {
         if (!TryPrepare())
             return null;
+
         if (Interlocked.Exchange(ref _isCleaned, 1) == 0)
             DeleteStale();
         return TryCreateFile(PathOf(name));

@@ -42,6 +42,7 @@ internal sealed class PortableLivenessFile : LivenessFile
         {
             // Without a file, the session expires after its TTL.
         }
+
         file?.Dispose();
         return null;
     }
@@ -55,6 +56,7 @@ internal sealed class PortableLivenessFile : LivenessFile
         // These checks avoid locking a new file before its creator does, and exceptions that a debugger would print.
         if (Locked.ContainsKey(path) || new FileInfo(path) is not { Exists: true, Length: > 0 })
             return null;
+
         try
         {
             using SafeFileHandle handle = Open(path);
@@ -71,6 +73,7 @@ internal sealed class PortableLivenessFile : LivenessFile
     {
         if (!Locked.TryGetValue(_path, out SafeFileHandle? handle))
             return;
+
         try
         {
             RandomAccess.SetLength(handle, 0);

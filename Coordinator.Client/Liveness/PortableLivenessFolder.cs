@@ -16,8 +16,11 @@ internal sealed class PortableLivenessFolder(string path) : LivenessFolder(path)
         {
             try
             {
-                return MachineBoot.Id != 0 && new DirectoryInfo(Path) is { Exists: true, LinkTarget: null } folder
-                    && (OperatingSystem.IsWindows() || folder.UnixFileMode == OwnerOnly) && new DriveInfo(Path).DriveType != DriveType.Network;
+                if (MachineBoot.Id == 0 || new DirectoryInfo(Path) is not { Exists: true, LinkTarget: null } folder)
+                    return false;
+
+                bool isPrivate = OperatingSystem.IsWindows() || folder.UnixFileMode == OwnerOnly;
+                return isPrivate && new DriveInfo(Path).DriveType != DriveType.Network;
             }
             // DriveInfo rejects the path of a network share.
             catch (Exception e) when (IsFileError(e) || e is ArgumentException)

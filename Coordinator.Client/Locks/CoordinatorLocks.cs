@@ -87,9 +87,11 @@ public class CoordinatorLocks : CoordinatorHoldings
         IReadOnlyList<string> names, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
         options ??= new AcquireOptions();
-        HeldGrant holding = await AcquireAsync(
-            Request(names, options), options.WaitOr(Timeout.InfiniteTimeSpan), cancellationToken).ConfigureAwait(false);
-        return new LockHandle(Groups.Of(holding.Name), holding);
+        AcquireRequest request = Request(names, options);
+        TimeSpan wait = options.WaitOr(Timeout.InfiniteTimeSpan);
+
+        HeldGrant grant = await AcquireAsync(request, wait, cancellationToken).ConfigureAwait(false);
+        return new LockHandle(Groups.Of(grant.Name), grant);
     }
 
     /// <summary>
@@ -114,9 +116,11 @@ public class CoordinatorLocks : CoordinatorHoldings
         IReadOnlyList<string> names, AcquireOptions? options = null, CancellationToken cancellationToken = default)
     {
         options ??= new AcquireOptions();
-        HeldGrant? holding = await Groups.TryAcquireAsync(
-            Request(names, options), options.WaitOr(TimeSpan.Zero), cancellationToken).ConfigureAwait(false);
-        return holding is null ? null : new LockHandle(Groups.Of(holding.Name), holding);
+        AcquireRequest request = Request(names, options);
+        TimeSpan wait = options.WaitOr(TimeSpan.Zero);
+
+        HeldGrant? grant = await Groups.TryAcquireAsync(request, wait, cancellationToken).ConfigureAwait(false);
+        return grant is null ? null : new LockHandle(Groups.Of(grant.Name), grant);
     }
 
     private static AcquireRequest Request(IReadOnlyList<string> names, AcquireOptions options)
@@ -124,6 +128,7 @@ public class CoordinatorLocks : CoordinatorHoldings
         ArgumentNullException.ThrowIfNull(names);
         if (names.Count == 0)
             throw new ArgumentException("At least one lock name is required.", nameof(names));
+
         return options.ToRequest(HoldingKind.Lock, [.. names]);
     }
 }

@@ -6,8 +6,11 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles connects and disconnects. All open requests are resent on the next connection.</summary>
 internal sealed partial class ClientStateMachine
 {
-    private bool IsLinkNeeded => _operations.Count > 0 || _operations.Unsent.Count > 0 || _leases.IsAny
-        || _groupCountWaiters.IsAny || _sessions.IsAnyAlive;
+    private bool IsLinkNeeded => HasOpenRequests || HasSomethingToKeepAlive;
+
+    private bool HasOpenRequests => _operations.Count > 0 || _operations.Unsent.Count > 0 || _groupCountWaiters.IsAny;
+
+    private bool HasSomethingToKeepAlive => _leases.IsAny || _sessions.IsAnyAlive;
 
     /// <summary>Reports that the WebSocket connection identified by <paramref name="number"/> is open.</summary>
     public void Connected(int number, DualClockTimestamp now)
@@ -22,6 +25,7 @@ internal sealed partial class ClientStateMachine
         {
             _connection.SendHello(number);
         }
+
         Work();
     }
 
@@ -42,29 +46,35 @@ internal sealed partial class ClientStateMachine
     {
         if (!_connection.IsGreeting)
             return;
+
         if (welcome.ProtocolVersion != Limits.ProtocolVersion)
         {
             DropLink(
                 $"The server uses protocol version {welcome.ProtocolVersion}, but the client requires version {Limits.ProtocolVersion}.", isPermanent: true);
             return;
         }
+
         if (_cluster.FindProblem(welcome) is { } problem)
         {
             DropLink(problem, isPermanent: true);
             return;
         }
+
         if (_connection.IsHinted && _cluster.IsAnother(welcome.ClusterId))
         {
             DropLink($"The server belongs to cluster {welcome.ClusterId}, which is not the cluster of the server that redirected the client.");
             return;
         }
+
         if (_cluster.LearnId(welcome.ClusterId) is { } former)
             ForgetFormer(former);
         if (_cluster.LearnGroups(welcome.Groups))
             OnGroupsLearned();
+
         _connection.Begin(welcome.SiloId, welcome.Outage);
         _leaderSwitcher.OnWelcome();
         _quorum.Begin();
+
         // Send keep-alives first. A delayed keep-alive can cause the session to expire, whereas other requests only
         // take longer if they are delayed.
         _keepAliveSender.SendAll();
@@ -107,6 +117,7 @@ internal sealed partial class ClientStateMachine
             LeaveLink();
             _leaderSwitcher.Finish();
         }
+
         if (!_leaderSwitcher.IsConnected)
             _operations.RemoveBarrier(_leaderSwitcher);
     }
@@ -156,6 +167,7 @@ internal sealed partial class ClientStateMachine
         _keepAliveSender.OnDisconnected();
         if (_quorum.End() is { } question)
             _operations.Close(question);
+
         _operations.OnDisconnected();
         foreach (ClientOperation relayed in _operations.All.Where(operation => operation is RelayedOperation { Sends: > 0 }).ToArray())
             Abandon(relayed, "The connection was closed.");

@@ -24,14 +24,17 @@ internal sealed partial class ClientStateMachine
     {
         _connection.OnSuccess();
         OnServed(response.LeaderHint);
-        bool isAccepted = release.Mode == ReleaseMode.Ordered && release.Session!.IsAlive
-            && _operations.Unconfirmed.TryAdd(release, response.Position?.Term ?? 0);
-        (release.Mode, release.Failures) = (ReleaseMode.Repeated, 0);
+
+        bool expectsOrdering = release.Mode == ReleaseMode.Ordered && release.Session!.IsAlive;
+        bool isAccepted = expectsOrdering && _operations.Unconfirmed.TryAdd(release, response.Position?.Term ?? 0);
+        release.Mode = ReleaseMode.Repeated;
+        release.Failures = 0;
         if (!isAccepted)
         {
             _operations.Repeat(release);
             return;
         }
+
         _callers.Complete(release, new CallResult.Released());
         release.RetryAt = _clock.Monotonic + _options.ReleaseRepeatDelay;
         _operations.Arm(release);

@@ -22,6 +22,7 @@ internal sealed partial class ClientStateMachine
         {
             if (operation.Scope is not { } scope || !IsElsewhere(scope))
                 continue;
+
             _callers.Complete(operation, new CallResult.Elsewhere(scope));
             if (operation is AcquireOperation acquire)
                 _grants.Withdraw(acquire);

@@ -23,6 +23,7 @@ internal sealed partial class ClientStateMachine
     {
         if (operation.Caller is null || IsStopping || _options.LocalServer is not { IsStarting: true })
             return;
+
         TimeSpan next = _clock.Monotonic + StartCheckInterval;
         operation.Deadline = ClientStateMachineClock.Later(operation.Deadline, next);
         if (operation is AcquireOperation acquire)
@@ -44,8 +45,10 @@ internal sealed partial class ClientStateMachine
             else if (operation is AcquireOperation { Caller: not null, Cancel: null, Upgrades: null } acquire)
                 _grants.AcquireInNextSession(acquire);
         }
+
         foreach (Session session in _sessions.ToArray())
             Lose(session, Reason);
+
         _leases.LoseAll(Reason);
     }
 }

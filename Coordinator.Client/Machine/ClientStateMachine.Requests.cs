@@ -20,6 +20,7 @@ internal sealed partial class ClientStateMachine
             _callers.RejectOverLimit(operation);
         else
             Begin(operation);
+
         Work();
     }
 
@@ -35,6 +36,7 @@ internal sealed partial class ClientStateMachine
             _callers.Complete(operation, new CallResult.Cancelled());
             Withdraw(operation);
         }
+
         Work();
     }
 
@@ -50,6 +52,7 @@ internal sealed partial class ClientStateMachine
             _callers.Complete(operation, new CallResult.Rejected(code, message));
             Withdraw(operation);
         }
+
         Work();
     }
 
@@ -60,12 +63,14 @@ internal sealed partial class ClientStateMachine
     public void Abandon(ClientOperation operation, string reason, DualClockTimestamp now)
     {
         Advance(now);
+
         // The caller might now be waiting on another release operation for the same handle. That can be a release that
         // the client started automatically, or the release of another lock of the handle.
         if (operation is ReleaseOperation { Caller: null } passed)
             operation = passed.Holding.Releasing.Find(release => release.Caller is not null) ?? operation;
         if (operation.Caller is not null)
             Abandon(operation, reason);
+
         Work();
     }
 
@@ -73,6 +78,7 @@ internal sealed partial class ClientStateMachine
     {
         if (operation.Deadline == TimeSpan.MaxValue && operation is not ReleaseOperation { WaitsWithoutTimeout: true })
             operation.Deadline = _clock.Monotonic + _options.RequestTimeout;
+
         switch (operation)
         {
             case { Scope: { } scope } when IsElsewhere(scope):
@@ -121,6 +127,7 @@ internal sealed partial class ClientStateMachine
         AwaitLocalStart(operation);
         if (operation.Caller is not null && operation is AcquireOperation acquire && _grants.OnAcquireDue(acquire))
             return;
+
         if (operation.Caller is not null && _clock.Monotonic >= operation.Deadline)
             Abandon(operation, $"{DescribeTimeout(operation)} {_connection.Problem}".TrimEnd());
         if (_operations.Contains(operation) && _operations.ResendIfDue(operation))

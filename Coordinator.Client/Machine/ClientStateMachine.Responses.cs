@@ -69,20 +69,24 @@ internal sealed partial class ClientStateMachine
             OnCreateResponse(opening, response, result);
             return;
         }
+
         ClientOperation? operation = _operations.FindSent(correlationId);
         if (operation is LeaseOperation lease)
         {
             OnLeaseResponse(lease, response, result);
             return;
         }
+
         if (operation is not CommandOperation command || (result.Error == ErrorCode.Ok && result.Outcome == Outcome.Queued))
             return;
+
         _operations.OffWire(command);
         if (result.Outcome == Outcome.Ordered && command is ReleaseOperation release)
         {
             OnOrdered(release, response);
             return;
         }
+
         // During a burst, releases and cancellations overtake the acquire requests that a server holds back. Their
         // responses must not detach those requests, which the cluster would then reject as stale.
         if (result.Error == ErrorCode.TooManyOpenRequests || (command is AcquireOperation or WriteOperation && !ErrorCodeClassifier.IsTransient(result.Error)))
@@ -92,8 +96,10 @@ internal sealed partial class ClientStateMachine
             OnTransientRejection(command, result.Error, response.Message, response.LeaderHint);
             if (result.Error == ErrorCode.TooManyOpenRequests)
                 OnFullTable(command);
+
             return;
         }
+
         _connection.OnSuccess();
         OnServed(response.LeaderHint);
         _quorum.OnQuorumConfirmed();
@@ -148,6 +154,7 @@ internal sealed partial class ClientStateMachine
                 _operations.Close(command);
                 break;
         }
+
         EndWhenDrained(session);
     }
 
@@ -176,6 +183,7 @@ internal sealed partial class ClientStateMachine
             OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }
+
         _connection.OnSuccess();
         OnServed(response.LeaderHint);
         _quorum.OnQuorumConfirmed();
@@ -187,6 +195,7 @@ internal sealed partial class ClientStateMachine
     {
         if (frame.Command?.Result is { Error: ErrorCode.Ok, Outcome: Outcome.Queued })
             return;
+
         _callers.Complete(operation, frame.Failure is { } failure ? new CallResult.Rejected(failure.Code, failure.Message) : new CallResult.Relayed(frame));
         _operations.Close(operation);
         ErrorCode code = frame.Command?.Result?.Error ?? frame.KeepAlive?.Error ?? frame.Failure?.Code ?? ErrorCode.Internal;
@@ -195,9 +204,11 @@ internal sealed partial class ClientStateMachine
             OnRejection(code, frame.Command?.Message ?? "", frame.Command?.LeaderHint ?? "");
             return;
         }
+
         _connection.OnSuccess();
         if (frame.Command is not { } response)
             return;
+
         OnServed(response.LeaderHint);
         _quorum.OnQuorumConfirmed();
         _cluster.Observe(response.Position);
@@ -207,6 +218,7 @@ internal sealed partial class ClientStateMachine
     {
         if (_keepAliveSender.TakePending(correlationId) is not var (session, sent))
             return;
+
         if (response.Error == ErrorCode.SessionNotFound)
         {
             _quorum.OnQuorumConfirmed();
@@ -229,20 +241,24 @@ internal sealed partial class ClientStateMachine
     {
         if (_operations.FindSent(correlationId) is not QueryOperation query)
             return;
+
         _operations.OffWire(query);
         if (ErrorCodeClassifier.IsTransient(response.Error))
         {
             if (_quorum.IsQuorumCheck(query))
                 _quorum.OnRejected(response.Error);
+
             OnTransientRejection(query, response.Error, response.Message, response.LeaderHint);
             return;
         }
+
         if (UnconfirmedReleases.WasOvertakenBy(query, response.Position))
         {
             RepeatReleases();
             _operations.RetryLater(query);
             return;
         }
+
         // Do not count a successful quorum check as a normal successful response. The server might still reject the
         // other requests that it rejected earlier.
         if (_quorum.IsQuorumCheck(query))
@@ -254,18 +270,22 @@ internal sealed partial class ClientStateMachine
             _connection.OnSuccess();
             OnServed(response.LeaderHint);
         }
+
         if (query.Query.Serializable)
             _quorum.OnLocalRead();
         else
             _quorum.OnQuorumConfirmed();
+
         _cluster.Observe(response.Position);
         if (query.Measures is { Holding: { Node: not null, Unmeasured: not null } unmeasured } && _grants.IsInDoubt(unmeasured.Session))
         {
             _operations.RetryLater(query);
             return;
         }
+
         if (query.IsForCaller)
             _cluster.OnChecked(query.Query.SeenIndex);
+
         _callers.Complete(query, IsRolledBack(query, response)
             ? new CallResult.Rejected(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
             : new CallResult.Read(response, _cluster.Id));
@@ -280,12 +300,14 @@ internal sealed partial class ClientStateMachine
     {
         if (_operations.FindSent(correlationId) is not ClusterAdminOperation cluster)
             return;
+
         _operations.OffWire(cluster);
         if (ErrorCodeClassifier.IsTransient(response.Error))
         {
             OnTransientRejection(cluster, response.Error, response.Message, "");
             return;
         }
+
         _connection.OnSuccess();
         _callers.Complete(cluster, new CallResult.Administered(response));
         _operations.Close(cluster);

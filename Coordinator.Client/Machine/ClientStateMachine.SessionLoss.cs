@@ -28,6 +28,7 @@ internal sealed partial class ClientStateMachine
                 _leases.Abandon(lease, Reason);
                 break;
         }
+
         Work();
     }
 
@@ -44,6 +45,7 @@ internal sealed partial class ClientStateMachine
             _grants.Lose(holding, Reason, isOverInLog: false);
         else if (subject is Lease { IsOver: false } lease)
             _leases.Abandon(lease, Reason);
+
         Work();
     }
 
@@ -59,6 +61,7 @@ internal sealed partial class ClientStateMachine
         {
             if (_sessions[i] is not { IsAlive: true, Lifetime: { } lifetime } session || !lifetime.IsOver(_clock.Now))
                 continue;
+
             Abandon(session, _clock.DescribePause(session, lifetime)
                 ?? lifetime.GetEndReason(_clock.Now, "No keep-alive was confirmed before the session's deadline."));
         }
@@ -101,11 +104,13 @@ internal sealed partial class ClientStateMachine
         {
             if (operation is not CommandOperation command || command.Session != session)
                 continue;
+
             if (command is ReleaseOperation { Holding: var holding } && IsUnreceived(holding))
                 acquires.Add(holding.RequestId);
             else if ((command as AcquireOperation ?? (command as CancelOperation)?.Acquire) is { Request.HasEffectIfUnused: true, Slot: { } slot })
                 acquires.Add(slot.RequestId);
         }
+
         return [.. acquires.Distinct().Order()];
     }
 
@@ -119,6 +124,7 @@ internal sealed partial class ClientStateMachine
     {
         if (!session.IsToBeEnded || session.OpenOperations > 0)
             return;
+
         session.IsToBeEnded = false;
         EndOnCluster(session);
     }
@@ -131,12 +137,14 @@ internal sealed partial class ClientStateMachine
     private void Lose(Session session, string reason, bool isOverInLog = true)
     {
         bool wasAlive = session.IsAlive;
+
         // Do not log the end of an unneeded session as a loss. A session is unneeded if it holds no locks and a
         // newer session has replaced it.
         bool isWanted = IsStopping || !session.IsNeeded;
         _sessions.End(session);
         if (!wasAlive)
             return;
+
         _effects.Add(new ClientEffect.SessionLost(session, reason));
         _effects.Log(new ClientDiagnosticEvent.SessionLost(session.Id, reason, isWanted));
         foreach (ClientOperation operation in _operations.InOrder())
@@ -145,6 +153,7 @@ internal sealed partial class ClientStateMachine
                 continue;
             if (!isOverInLog && command is AbandonRequestOperation or ReleaseOperation { Holding.Result: not null })
                 continue;
+
             // The caller was informed of this release, so confirm it even if the session is left to expire (rule 32).
             if (!isOverInLog && command is ReleaseOperation { Unconfirmed: not null } ordered)
             {
@@ -152,6 +161,7 @@ internal sealed partial class ClientStateMachine
                 _operations.Repeat(ordered);
                 continue;
             }
+
             // Keep this delayed release request open so that it is still sent. Otherwise, the lock could stay held
             // until the session expires in the cluster.
             if (!isOverInLog && command is ReleaseOperation && _operations.IsHeld(command))
@@ -159,14 +169,18 @@ internal sealed partial class ClientStateMachine
                 _callers.Complete(command, new CallResult.Released());
                 continue;
             }
+
             // Revoke the write. The session might still exist in the cluster, where a delayed copy of this write could
             // overwrite a write of the next session.
             if (!isOverInLog && command is WriteOperation { Sends: > 0 })
                 _operations.Revoke(session, command.Slot!.RequestId);
+
             EndWithSession(command);
         }
+
         while (session.Holdings.First is { } node)
             _grants.Drop(node.Value);
+
         _grants.StopObserving(session);
     }
 
@@ -209,6 +223,7 @@ internal sealed partial class ClientStateMachine
             Session session = _sessions[i];
             if (session.IsNeeded || session.OpenOperations > 0)
                 continue;
+
             Lose(session, "The session is no longer needed.");
             EndOnCluster(session);
         }
@@ -218,6 +233,7 @@ internal sealed partial class ClientStateMachine
     {
         if (session.Id == 0)
             return;
+
         EndSessionOperation end = new() { Id = _operations.NewId() };
         _operations.Add(end, session);
     }

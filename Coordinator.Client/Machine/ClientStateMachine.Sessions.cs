@@ -10,6 +10,7 @@ internal sealed partial class ClientStateMachine
     {
         if (_operations.Unsent.Count == 0 || IsStopping)
             return;
+
         Session session = _sessions.Current ?? _sessions.Begin(_operations.NewId());
         if (session is { Phase: SessionPhase.Opening, IsCreateOnWire: false } && _clock.Monotonic >= session.CreateRetryAt)
             SendCreate(session);
@@ -21,6 +22,7 @@ internal sealed partial class ClientStateMachine
         // new session instead of retrying.
         if (session.FirstSent is { } first && _clock.Now.Since(first) >= _options.Validity(session.Ttl) / 2)
             session = _sessions.Begin(_operations.NewId());
+
         session.FirstSent ??= _clock.Now;
         session.IsCreateOnWire = true;
         _connection.Expect();
@@ -40,6 +42,7 @@ internal sealed partial class ClientStateMachine
             OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }
+
         _connection.OnSuccess();
         _quorum.OnQuorumConfirmed();
         if (result.Error != ErrorCode.Ok || result.SessionId <= 0)
@@ -47,11 +50,14 @@ internal sealed partial class ClientStateMachine
             FailOpening(session, result.Error == ErrorCode.Ok ? ErrorCode.Internal : result.Error, response.Message, result.Quota);
             return;
         }
+
         session.Id = result.SessionId;
         session.Phase = SessionPhase.Open;
+
         // The cluster might have granted a shorter TTL than the client requested.
         if (result.TtlUs > 0)
             session.Ttl = Earlier(session.Ttl, TimeSpan.FromMicroseconds(result.TtlUs));
+
         session.Lifetime = _options.LifetimeFrom(session.FirstSent!.Value, _options.Validity(session.Ttl));
         _effects.Add(new ClientEffect.SessionOpened(session, session.Lifetime));
         _effects.Log(new ClientDiagnosticEvent.SessionOpened(session.Id, session.Ttl));
@@ -69,6 +75,7 @@ internal sealed partial class ClientStateMachine
             RejectUnsent(rejected);
             return;
         }
+
         foreach (AcquireOperation acquire in _operations.Unsent.OfType<AcquireOperation>().ToArray())
             RejectUnsent(acquire, rejected);
     }
@@ -104,14 +111,17 @@ internal sealed partial class ClientStateMachine
                 _operations.Close(operation);
                 continue;
             }
+
             _operations.Assign(operation, SessionOf(operation, session));
             if (operation is AcquireOperation acquire)
             {
                 acquire.Joins = acquire.FindHeld(holding => holding.Session == acquire.Session);
                 _grants.SetWaitLimits(acquire);
             }
+
             _operations.Add(operation);
         }
+
         // Unconfirmed releases occupy the request window, and can keep out the commands that would confirm them.
         if (_operations.FirstUnsent is not null && _operations.Unconfirmed.NeedsRepetition)
             RepeatReleases();
@@ -143,13 +153,17 @@ internal sealed partial class ClientStateMachine
             {
                 if (!session.IsCreateOnWire && _operations.Unsent.Count > 0 && _connection.IsReady)
                     next = Earlier(next, session.CreateRetryAt);
+
                 continue;
             }
+
             TimeSpan dueIn = Earlier(session.Lifetime!.LossDueIn(_clock.Now), _options.WallCheckInterval);
             if (_connection.IsReady)
                 dueIn = Earlier(dueIn, _keepAliveSender.DueIn(session, _clock.Now));
+
             next = Earlier(next, _clock.Monotonic + dueIn);
         }
+
         return next;
     }
 }

@@ -26,6 +26,7 @@ internal sealed partial class ClientStateMachine
         Advance(now);
         if (IsStopping)
             return;
+
         _stopBy = _clock.Monotonic + _options.MaxShutdown;
         _leaderSwitcher.Cancel();
         StopAll();
@@ -39,6 +40,7 @@ internal sealed partial class ClientStateMachine
         foreach (ClientOperation operation in _operations.InOrder())
         {
             _callers.Complete(operation, new CallResult.Stopped());
+
             // Keep the operations that are still needed even though the session is being closed, such as releasing a
             // lease or reporting a job's result.
             if (operation is not (EndSessionOperation or AbandonRequestOperation or ReleaseOperation or ReleaseLeaseOperation
@@ -47,11 +49,13 @@ internal sealed partial class ClientStateMachine
                 _operations.Close(operation);
             }
         }
+
         while (_operations.FirstUnsent is { } unsent)
         {
             _callers.Complete(unsent, new CallResult.Stopped());
             _operations.Close(unsent);
         }
+
         _groupCountWaiters.Stop();
         _grants.Stop();
         _streams.Stop();
@@ -61,6 +65,7 @@ internal sealed partial class ClientStateMachine
     private void StopSession(Session session)
     {
         const string Reason = "The client was disposed.";
+
         // Work might still be running under a lock that is marked IsLeftToExpire. Let the session expire instead of
         // closing it, as if the process had crashed.
         bool isToExpire = session.Holdings.Any(holding => holding.IsLeftToExpire);
@@ -69,7 +74,9 @@ internal sealed partial class ClientStateMachine
             foreach (HeldGrant other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
                 _grants.Lose(other, Reason, isOverInLog: false);
         }
+
         session.IsClosedByShutdown = !isToExpire;
+
         // Notify the application's lock holders before closing the session in the cluster. Otherwise, another client
         // could acquire a lock while the application still believes that it holds the lock.
         LoseAndEnd(session, Reason, isToExpire);

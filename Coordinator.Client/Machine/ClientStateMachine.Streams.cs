@@ -28,11 +28,13 @@ internal sealed partial class ClientStateMachine
     {
         if (_operations.FindSent(correlationId) is not StreamOperation stream)
             return;
+
         if (page.Error != ErrorCode.Ok)
         {
             OnStreamEnded(stream, page);
             return;
         }
+
         _connection.OnSuccess();
         stream.Failures = 0;
         stream.HasBegun = true;
@@ -44,12 +46,14 @@ internal sealed partial class ClientStateMachine
             else
                 _streams.Deliver(stream, item);
         }
+
         _streams.PauseIfBehind(stream);
     }
 
     private void OnStreamEnded(StreamOperation stream, WatchPage page)
     {
         _operations.OffWire(stream);
+
         // Retry if a resumed watch exceeds the quota. The same watch might still be counted on its old connection,
         // until the server detects within 15 s that the connection is lost.
         bool isCountedTwice = page.Error == ErrorCode.QuotaExceeded && stream.HasBegun && stream.Failures < MaxResumes;
@@ -58,7 +62,9 @@ internal sealed partial class ClientStateMachine
             OnTransientRejection(stream, page.Error, page.Message, "");
             return;
         }
+
         _connection.OnSuccess();
+
         // Subscribe to the session's notifications again later, unless the session has ended. The keep-alives detect
         // and handle an ended session.
         if (stream is SessionGrantsWatchOperation { Session: { } session } && page.Error != ErrorCode.SessionNotFound)
@@ -66,6 +72,7 @@ internal sealed partial class ClientStateMachine
             _grants.ObserveLater(session, page.Error, page.Message);
             return;
         }
+
         _callers.Complete(stream, new CallResult.StreamEnded(page.Error, page.Message, page.CompactedRevision, page.Quota));
         _operations.Close(stream);
     }

@@ -81,8 +81,10 @@ internal sealed partial class ClientStateMachine
     {
         TimeSpan next = Earlier(_operations.NextDue, Earlier(NextLinkDue(), NextSessionDue()));
         next = Earlier(next, Earlier(_grants.NextDue, _leases.NextDue));
-        next = Earlier(next, _stopped ? TimeSpan.MaxValue : _takeovers.NextDue);
-        return _clock.RequestTick(Earlier(next, _stopped ? TimeSpan.MaxValue : _stopBy));
+        if (!_stopped)
+            next = Earlier(next, Earlier(_takeovers.NextDue, _stopBy));
+
+        return _clock.RequestTick(next);
     }
 
     /// <summary>Advances the clock and processes all expired deadlines before an input is handled.</summary>
@@ -90,13 +92,16 @@ internal sealed partial class ClientStateMachine
     {
         _clock.Advance(now);
         LoseOverdueSessions();
+
         if (_clock.BeginWallCheck())
         {
             _grants.ResetTimers();
             _leases.ResetTimers();
         }
+
         _grants.LoseOverdue();
         _leases.LoseOverdue();
+
         CheckLink();
         while (_operations.TakeDue() is { } due)
             OnDue(due);
@@ -109,22 +114,32 @@ internal sealed partial class ClientStateMachine
     {
         if (_stopped)
             return;
-        if (IsStopping && (_operations.Count == 0 || _clock.Monotonic >= _stopBy))
+
+        bool hasFinishedStopping = IsStopping && (_operations.Count == 0 || _clock.Monotonic >= _stopBy);
+        if (hasFinishedStopping)
         {
             Stop();
             return;
         }
+
         RejectWithoutSession();
         if (_connection.IsIdle && IsLinkNeeded)
             _connection.Connect();
+
         ContinueMove();
         _takeovers.RequestDue();
-        if (!_connection.IsReady)
-            return;
+
+        if (_connection.IsReady)
+            SendOnReadyConnection();
+    }
+
+    private void SendOnReadyConnection()
+    {
         _keepAliveSender.SendDue();
         _operations.SendUnblocked();
         _leases.SendDueRenewals();
         CheckQuorum();
+
         OpenSessionIfNeeded();
         SendUnsent();
         EndDrainedSessions();

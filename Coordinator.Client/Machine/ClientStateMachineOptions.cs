@@ -174,7 +174,14 @@ internal sealed record ClientStateMachineOptions
     private static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
 
     /// <summary>Returns the name of an endpoint in messages.</summary>
-    public string NameOf(string endpoint) => !IsWithinProcess ? endpoint
-        : endpoint == Endpoints[0] ? "this process"
-        : $"the primary instance at {endpoint[(endpoint.LastIndexOf('/') + 1)..].Split('@')[0]}";
+    public string NameOf(string endpoint)
+    {
+        if (!IsWithinProcess)
+            return endpoint;
+        if (endpoint == Endpoints[0])
+            return "this process";
+
+        string address = endpoint[(endpoint.LastIndexOf('/') + 1)..].Split('@')[0];
+        return $"the primary instance at {address}";
+    }
 }

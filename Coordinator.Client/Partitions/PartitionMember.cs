@@ -38,7 +38,11 @@ internal sealed class PartitionMember
     {
         AcquireRequestExecutor.CheckName(service);
         AcquireRequestExecutor.CheckName(PartitionedServiceKeyNames.MembersOf(service) + _id);
-        (_client, _groups, _service, _work, _observer) = (client, client.Locks.Groups, service, work, observer);
+        _client = client;
+        _groups = client.Locks.Groups;
+        _service = service;
+        _work = work;
+        _observer = observer;
         _lockDelay = settings.LockDelay;
         _machine = new PartitionMemberStateMachine(service, _id, _groups.Options.ClientName, settings);
     }
@@ -76,8 +80,10 @@ internal sealed class PartitionMember
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         using ITimer timer = _groups.Clock.Time.CreateTimer(
             _ => Input(_ => _timerDue = TimeSpan.MaxValue), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        (_timer, _stopping) = (timer, stopping.Token);
+        _timer = timer;
+        _stopping = stopping.Token;
         using CancellationTokenRegistration exit = exitToken.UnsafeRegister(_ => Input(_ => _machine.Exit()), null);
+
         // The watch continues during the handover, which ends early if the other members leave too.
         using CancellationTokenSource watching = new();
         Task watch = WatchAsync(watching.Token);
@@ -87,6 +93,7 @@ internal sealed class PartitionMember
             // The registration above might not have run yet.
             if (exitToken.IsCancellationRequested)
                 _machine.Exit();
+
             _machine.Stop();
         });
         await stopping.CancelAsync().ConfigureAwait(false);
@@ -136,6 +143,7 @@ internal sealed class PartitionMember
         {
             if (_stopped.Task.IsCompleted)
                 return;
+
             TimeSpan now = _groups.Clock.Now().Monotonic;
             input(now);
             foreach (PartitionMemberAction step in _machine.Advance(now))
@@ -236,6 +244,7 @@ internal sealed class PartitionMember
         {
             Report(e);
         }
+
         Input(_ => _machine.Written(step, hasSucceeded));
     }
 
@@ -248,6 +257,7 @@ internal sealed class PartitionMember
             Query query = new() { ListLocks = new ListLocks { Kind = HoldingKind.Lock, Prefix = prefix, Awaited = true, Limit = Limits.PageItemsMax } };
             QueryAnswer page = await _groups.ReadAsync(query, GroupRoutingKey.OfPrefix(prefix), CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+
             // An older server lists all locks.
             if (page.Locks.All(held => held.Waiters.Count + held.WaitersLeftOut > 0))
                 awaited = [.. page.Locks.Select(held => held.Name[prefix.Length..])];
@@ -255,10 +265,12 @@ internal sealed class PartitionMember
         catch (Exception e) when (IsRequestFailure(e))
         {
             Report(e);
+
             // No successor can acquire a lock during an outage. A rejection, however, might be permanent.
             if (e is TimeoutException || (e is CoordinatorException failure && ErrorCodeClassifier.IsTransient(failure.Code)))
                 awaited = [];
         }
+
         Input(now => _machine.Owner.Handovers.Observed(awaited, now));
     }
 
@@ -284,12 +296,15 @@ internal sealed class PartitionMember
             hasFailed = true;
             Report(e);
         }
+
         if (holding is null)
         {
             Input(now => _machine.Owner.NotAcquired(partition, hasFailed, now));
             return;
         }
+
         Owned owned = new(new PartitionHandle(_groups.Of(holding.Name), holding, _service, partition));
+
         // Disposing the client must not free the lock while the work is still running.
         owned.Handle.KeepAfterClientDisposal();
         Input(now =>
@@ -312,6 +327,7 @@ internal sealed class PartitionMember
         PartitionHandle handle = owned.Handle;
         if (isFirst)
             _observer(new PartitionMemberEvent.Started(handle.Name, handle.FencingToken));
+
         // The linked token reports a loss without the thread pool, which the work might be blocking.
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(owned.Stop.Token, handle.IsolatedLostToken);
         bool hasFailed = false;
@@ -329,10 +345,12 @@ internal sealed class PartitionMember
             hasFailed = true;
             _observer(new PartitionMemberEvent.Failed(handle.Name, e));
         }
+
         // Stop the tasks that the work has left running, before another attempt or another owner starts.
         stop.CancelWithoutThrowing();
         if (!handle.IsHeld)
             OnLost(owned);
+
         Input(now => _machine.Owner.Ended(handle.Name, hasFailed, now));
     }
 

@@ -153,21 +153,33 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         if (!_isStopping && _isLoaded && _known is { } known)
         {
             if (!_isSettled && IsDue(_settlesAt, now))
-                (_isSettled, _uncheckedSince) = (true, now);
+            {
+                _isSettled = true;
+                _uncheckedSince = now;
+            }
+
             if (_nextStepAt is { } stepAt && IsDue(stepAt, now))
-                (_nextStepAt, _uncheckedSince) = (null, now);
+            {
+                _nextStepAt = null;
+                _uncheckedSince = now;
+            }
+
             if (_exiting.Count > 0 && IsDue(_exiting.Values.Max(), now))
             {
                 _exiting.Clear();
                 _uncheckedSince = now;
             }
+
             if (_isChanged || _removed.NextDue <= now)
                 FollowPlan(known, now);
+
             NextDue = _removed.NextDue < NextDue ? _removed.NextDue : NextDue;
         }
+
         // Work that is disabled stops immediately, and so does work that no other member could take.
-        if (_isStopping && (_isOutOfTime || !_isExiting || _members.Count == (_members.ContainsKey(_key) ? 1 : 0)))
+        if (_isStopping && !CanHandOverGradually())
             Owner.Handovers.Flush();
+
         Owner.Advance(now, steps);
         NextDue = Owner.NextDue < NextDue ? Owner.NextDue : NextDue;
         if (Owner.TakeFailingChanged())
@@ -177,8 +189,15 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
             _isWriting = true;
             steps.Add(write);
         }
+
         _unassignedSince = _unplanned + Owner.Missing > 0 ? _unassignedSince ?? now : null;
         return steps;
+    }
+
+    private bool CanHandOverGradually()
+    {
+        int otherMembers = _members.Count - (_members.ContainsKey(_key) ? 1 : 0);
+        return _isExiting && !_isOutOfTime && otherMembers > 0;
     }
 
     private void RewriteRecord() => (_isRecordStale, _written) = (true, null);
@@ -192,16 +211,24 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         {
             _members[key] = (entry.CreateRevision, record);
         }
+
         bool isMember = _members.TryGetValue(key, out (long Joined, PartitionMemberRecord Record) current);
         if (isMember ? !wasMember && !current.Record.ReadsChanges : key == _key)
             RewriteRecord();
+
         bool hasExited = entry is null && _exiting.Remove(key);
         if (!isMember && entry is not null && PartitionRecordCodec.IsExit(entry))
             _exiting.TryAdd(key, now + MaxExit);
+
         // Failures and recoveries also wait for the settling period, because a shared cause affects all members. After
         // an exit, the period covers the moment between the end of the session and the stop of the instance.
-        if (wasMember != isMember || hasExited || (isMember && _isSettled && !current.Record.Failing.SetEquals(former.Record.Failing)))
-            (_settlesAt, _isSettled) = (now + settings.SettlingPeriod, false);
+        bool hasJoinedOrLeft = wasMember != isMember || hasExited;
+        bool haveFailuresChanged = wasMember && isMember && !current.Record.Failing.SetEquals(former.Record.Failing);
+        if (hasJoinedOrLeft || (_isSettled && haveFailuresChanged))
+        {
+            _settlesAt = now + settings.SettlingPeriod;
+            _isSettled = false;
+        }
     }
 
     private void FollowPlan(PartitionSet known, TimeSpan now)
@@ -242,16 +269,26 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         {
             if (!MustLeave || (_hasTriedToLeave && !IsDue(_memberWriteAt, now)))
                 return null;
-            (_hasTriedToLeave, _memberWriteAt) = (true, now + WriteDelay);
+
+            _hasTriedToLeave = true;
+            _memberWriteAt = now + WriteDelay;
             return new PartitionMemberAction.WriteMember(_key, _isExiting && MaxExit > TimeSpan.Zero ? PartitionRecordCodec.EncodeExit() : null);
         }
+
         if (_isRecordStale && _isLoaded && _known is not null && IsDue(_memberWriteAt, now))
         {
-            (_isRecordStale, _mightBeListed, _memberWriteAt) = (false, true, now + WriteDelay);
+            _isRecordStale = false;
+            _mightBeListed = true;
+            _memberWriteAt = now + WriteDelay;
             return WriteRecord(_known);
         }
+
+        if (_rank < 0 || _uncheckedSince is not { } since)
+            return null;
+
         // Planning delays the starts of this member's partitions, so a member plans only in its turn to write.
-        return _rank >= 0 && _uncheckedSince is { } since && IsDue(since + (_rank * WriteDelay), now) && IsDue(_planWriteAt, now) ? Replan(now) : null;
+        bool isOwnTurn = IsDue(since + (_rank * WriteDelay), now);
+        return isOwnTurn && IsDue(_planWriteAt, now) ? Replan(now) : null;
     }
 
     private PartitionMemberAction.WriteMember WriteRecord(PartitionSet known)

@@ -71,7 +71,8 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
 
     public bool TakeFailingChanged()
     {
-        (bool isChanged, _isBlockedChanged) = (_failing.TakeChanged() || _isBlockedChanged, false);
+        bool isChanged = _failing.TakeChanged() || _isBlockedChanged;
+        _isBlockedChanged = false;
         return isChanged;
     }
 
@@ -128,6 +129,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             Enqueue(slot);
             return;
         }
+
         slot.Phase = Phase.AcquireDelay;
         SetTimer(slot, now + AcquireWait);
     }
@@ -146,6 +148,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
         Cancel(slot, PartitionStopReason.Lost, now);
         if (slot.Phase != Phase.Canceling)
             return;
+
         // After a pause, the plan that moved the partition can arrive before the loss that caused the move.
         slot.Reason = PartitionStopReason.Lost;
         _isBlockedChanged |= _blocked.Add(PartitionSet.IdOf(partition));
@@ -161,14 +164,17 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             Release(slot, slot.Reason);
             return;
         }
+
         // Only running work has a reason to wait for a successor.
         if (slot.Unwanted is { } reason)
         {
             Release(slot, reason);
             return;
         }
+
         if (slot.Failures == 0)
             slot.FailingSince = now;
+
         slot.Phase = hasFailed ? Phase.RestartDelay : Phase.Done;
         SetTimer(slot, hasFailed ? now + ExponentialBackoff.GetDelay(settings.RetryDelay, settings.MaxRetryDelay, slot.Failures++) : null);
         if (!hasFailed)
@@ -191,8 +197,10 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             _failing.Left(partition, now);
         if (_failing.NextDue <= now)
             _failing.Expire(_slots.Keys, now);
+
         while (NextTimer <= now)
             OnTimer(_timed[_timers.Min.Number], now);
+
         // A full member requests no locks, so two full members that exchange partitions would wait for each other.
         if (_slots.Count - Overdue > settings.MaxPartitions)
             Handovers.Flush();
@@ -201,22 +209,27 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             if (_slots.GetValueOrDefault(partition) is { Unwanted: { } reason } leaving)
                 (reason == PartitionStopReason.Stopping ? _toCancel : _toMove).Enqueue(leaving);
         }
+
         while (_toCancel.TryDequeue(out Slot? slot))
             Cancel(slot, PartitionStopReason.Stopping, now);
+
         while (_moving.Count < settings.MaxConcurrentMoves && _toMove.TryDequeue(out Slot? slot))
         {
             if (slot.Unwanted is { } reason && Cancel(slot, reason, now))
                 _moving.Add(slot);
         }
+
         // Partitions that are still stopping count toward the maximum, unless they ignore their cancellation.
         while (CanAcquire && Owned - Overdue + _acquires < settings.MaxPartitions && _toAcquire.TryDequeue(out Slot? slot))
         {
             if (_slots.GetValueOrDefault(slot.Name) != slot)
                 continue;
+
             slot.Phase = Phase.Acquiring;
             _acquires++;
             _steps.Add(new PartitionMemberAction.Acquire(slot.Name));
         }
+
         steps.AddRange(_steps);
         _steps.Clear();
     }
@@ -255,14 +268,24 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
     {
         bool isStaying = Handovers.Remove(slot.Name) || slot.Unwanted is null;
         slot.Unwanted = reason;
+
         if (slot.Phase is Phase.Queued or Phase.AcquireDelay)
             Enqueue(slot);
-        else if (IsPaced && isStaying && reason != PartitionStopReason.Removed && slot.Phase == Phase.Running && !_unstarted.Contains(slot.Name))
+        else if (isStaying && NeedsPacedHandover(slot, reason))
             Handovers.Add(slot.Name);
         else if (reason == PartitionStopReason.Stopping)
             _toCancel.Enqueue(slot);
         else if (isStaying)
             _toMove.Enqueue(slot);
+    }
+
+    /// <summary>Returns whether started work moves to another member, and must wait for its turn to do so.</summary>
+    private bool NeedsPacedHandover(Slot slot, PartitionStopReason reason)
+    {
+        if (!IsPaced || reason == PartitionStopReason.Removed)
+            return false;
+
+        return slot.Phase == Phase.Running && !_unstarted.Contains(slot.Name);
     }
 
     /// <summary>Queues a partition whose lock is not held, or forgets it if it is no longer wanted.</summary>
@@ -278,7 +301,9 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
 
     private void Run(Slot slot, bool isFirst, TimeSpan now)
     {
-        (slot.Phase, slot.StartedAt) = (Phase.Running, now);
+        slot.Phase = Phase.Running;
+        slot.StartedAt = now;
+
         // Earlier failures are forgotten after a long run. A partition without failures needs no timer.
         SetTimer(slot, slot.Failures > 0 ? now + settings.MaxRetryDelay : null);
         if (IsPaced && isFirst)
@@ -293,9 +318,12 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             Release(slot, reason);
             return true;
         }
+
         if (slot.Phase != Phase.Running)
             return false;
-        (slot.Phase, slot.Reason) = (Phase.Canceling, reason);
+
+        slot.Phase = Phase.Canceling;
+        slot.Reason = reason;
         SetTimer(slot, now + settings.StopTimeout);
         _steps.Add(new PartitionMemberAction.Cancel(slot.Name));
         return true;
@@ -306,7 +334,8 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
         SetTimer(slot, null);
         Handovers.Remove(slot.Name);
         Overdue -= slot.IsOverdue ? 1 : 0;
-        (slot.Phase, slot.IsOverdue) = (Phase.Releasing, false);
+        slot.Phase = Phase.Releasing;
+        slot.IsOverdue = false;
         _steps.Add(new PartitionMemberAction.Release(slot.Name, reason));
     }
 
@@ -316,6 +345,7 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
             _timers.Remove((slot.Due, slot.Number));
         if (at is null)
             return;
+
         (slot.Due, _timed[slot.Number]) = (at.Value, slot);
         _timers.Add((slot.Due, slot.Number));
     }

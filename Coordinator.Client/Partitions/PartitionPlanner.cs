@@ -21,6 +21,7 @@ internal static class PartitionPlanner
     {
         HashSet<ulong> suspects = [.. members.SelectMany(member => member.Failing.Concat(member.Unhealthy))];
         bool rotates = members is [{ ServiceIndex: >= 0 } oldest, ..] && oldest.Known.Ids.Count < SmallShare * members.Count;
+
         // By default the newest come first, because the older members are the next to leave in a rolling deployment.
         Share[] shares = [.. (rotates ? Rotate(members) : Enumerable.Reverse(members)).Select(member => new Share(member, members.Count, suspects))];
         List<ulong> unassigned = [];
@@ -32,9 +33,11 @@ internal static class PartitionPlanner
             else
                 unassigned.Add(id);
         }
+
         // Place the partitions that the fewest members know first, so that the others can even out the counts.
         foreach (ulong id in unassigned.OrderBy(id => shares.Count(share => share.Known.Contains(id))))
             (LeastLoaded(share => share.Accepts(id)) ?? LeastLoaded(share => share.CanRun(id)))?.Add(id);
+
         // A failing partition moves only to a member on which it has not failed recently.
         foreach (Share owner in rebalances ? shares : [])
         {
@@ -46,19 +49,25 @@ internal static class PartitionPlanner
                     owner.Move(id, next);
             }
         }
+
         while (CanMove() && MoveOne(shares))
             continue;
-        while (CanMove() && rotates && suspects.Count == 0 && (MoveOne(shares) || MoveForward(shares)))
+
+        while (CanRotate() && (MoveOne(shares) || MoveForward(shares)))
             continue;
+
         Dictionary<ulong, string> plan = shares.SelectMany(share => share.Ids, (share, id) => (id, share.Member.Id)).ToDictionary();
         foreach (ulong id in removed ?? [])
             plan[id] = current[id];
+
         // A move can make room on a member that was at its maximum.
         return unassigned.Exists(id => !plan.ContainsKey(id) && shares.Any(share => share.CanRun(id)))
             ? Plan(members, plan, rebalances, removed, maxMoves - shares.Max(share => share.Taken))
             : plan;
 
         bool CanMove() => rebalances && shares.All(share => share.Taken < maxMoves);
+
+        bool CanRotate() => CanMove() && rotates && suspects.Count == 0;
 
         Share? LeastLoaded(Func<Share, bool> isEligible) => shares.Where(isEligible).MinBy(share => share.Ids.Count);
     }

@@ -102,11 +102,16 @@ internal sealed class ActiveRolloutTracker(string prefix, IReadOnlyList<string> 
     /// <param name="revision">The revision of the settings.</param>
     public IReadOnlyList<ActiveRollout> LiveAt(long revision) =>
     [
-        .. _rollouts.Values.Where(one => one.Rollout.MatchesCanaryLabel(labels)
-                && (one.Rollout.State == RolloutState.Out
-                    || (one.Rollout.State == RolloutState.Published && (one.Rollout.PublishedRevision ?? one.Entry.ModifyRevision) > revision)))
+        .. _rollouts.Values.Where(one => one.Rollout.MatchesCanaryLabel(labels) && IsLiveAt(one.Rollout, one.Entry.ModifyRevision, revision))
             .OrderBy(one => one.Entry.ModifyRevision).Select(one => new ActiveRollout(one.Entry.Key, one.Rollout, one.Entry.ModifyRevision)),
     ];
+
+    private static bool IsLiveAt(StoredRollout rollout, long recordRevision, long settingsRevision) => rollout.State switch
+    {
+        RolloutState.Out => true,
+        RolloutState.Published => (rollout.PublishedRevision ?? recordRevision) > settingsRevision,
+        _ => false,
+    };
 
     private void Put(ConfigEntry entry)
     {

@@ -26,10 +26,14 @@ internal static class CanaryApprovalPolicy
     public static InstanceSummary[] FindCrashed(StoredRollout rollout, IEnumerable<InstanceSummary> missing) =>
         [.. missing.Where(same => rollout.Targets(same) && same.Releases.Any(one => one.Id == rollout.Id))];
 
-    private static string? FindFailure(StoredRollout rollout, InstanceSummary same) =>
-        same.Releases.FirstOrDefault(one => one.Id == rollout.Id) is not { } used ? null
-        : used.Problem.Length > 0 ? $"{ReleaseInstances.Of([same])} rejected rollout {rollout.Id}. {used.Problem}"
-        : same.Checked.Unhealthy.Except(rollout.Unhealthy ?? []).FirstOrDefault() is { } check
-            ? $"The health check \"{check}\" fails with rollout {rollout.Id} on {ReleaseInstances.Of([same])}."
-            : null;
+    private static string? FindFailure(StoredRollout rollout, InstanceSummary same)
+    {
+        if (same.Releases.FirstOrDefault(one => one.Id == rollout.Id) is not { } used)
+            return null;
+        if (used.Problem.Length > 0)
+            return $"{ReleaseInstances.Of([same])} rejected rollout {rollout.Id}. {used.Problem}";
+
+        string? newlyUnhealthy = same.Checked.Unhealthy.Except(rollout.Unhealthy ?? []).FirstOrDefault();
+        return newlyUnhealthy is null ? null : $"The health check \"{newlyUnhealthy}\" fails with rollout {rollout.Id} on {ReleaseInstances.Of([same])}.";
+    }
 }

@@ -410,12 +410,15 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
                 ErrorCode.SpansGroups, $"The prefix \"{prefix}\" spans several groups. Include the complete namespace and its trailing '/'.");
     }
 
-    private async Task<(StoredRollout Rollout, long Revision)> GetAsync(string prefix, string? id, CancellationToken cancellationToken) =>
-        await FindAsync(prefix, cancellationToken).ConfigureAwait(false) is { } found && (id is null || found.Rollout.Id == id)
-            ? found
-            : throw CoordinatorExceptionFactory.Of(ErrorCode.ReleaseNotFound, id is null
-                ? $"No rollout exists for the settings under \"{prefix}\"."
-                : $"Rollout {id} of the settings under \"{prefix}\" no longer exists. A later rollout has replaced it.");
+    private async Task<(StoredRollout Rollout, long Revision)> GetAsync(string prefix, string? id, CancellationToken cancellationToken)
+    {
+        if (await FindAsync(prefix, cancellationToken).ConfigureAwait(false) is { } found && (id is null || found.Rollout.Id == id))
+            return found;
+
+        throw CoordinatorExceptionFactory.Of(ErrorCode.ReleaseNotFound, id is null
+            ? $"No rollout exists for the settings under \"{prefix}\"."
+            : $"Rollout {id} of the settings under \"{prefix}\" no longer exists. A later rollout has replaced it.");
+    }
 
     /// <summary>Activates the rollout for the application instances that have the rollout's target label.</summary>
     private async Task<StoredRollout> ActivateForLabelAsync(string folder, StoredRollout rollout, long revision, CancellationToken cancellationToken)

@@ -135,20 +135,32 @@ internal sealed record StoredRollout
         try
         {
             StoredRollout? rollout = JsonSerializer.Deserialize(value, Json);
-            string name = ReleaseNames.SettingsOf(key);
-            // Reject a rollout that changes settings outside its own prefix. Otherwise, permission to write this key
-            // would allow changing any setting.
-            return rollout is { Id.Length: > 0, Prefix: not null, Changes: not null }
-                && (name == rollout.Prefix + KeyEnd || name == rollout.CheckKey("") || rollout.IsPartAt(key))
-                && rollout.Changes.All(change => change is { Key: not null }) && (rollout.Secrets ?? []).All(secret => secret is { Key: not null })
-                && rollout.Keys.All(changed => changed.StartsWith(rollout.Prefix, StringComparison.Ordinal))
-                    ? rollout
-                    : null;
+            return rollout is not null && rollout.IsValidAt(key) ? rollout : null;
         }
         catch (JsonException)
         {
             return null;
         }
+    }
+
+    /// <summary>Returns whether a deserialized record is complete, and can be stored under the key.</summary>
+    private bool IsValidAt(string key)
+    {
+        if (this is not { Id.Length: > 0, Prefix: not null, Changes: not null })
+            return false;
+
+        string name = ReleaseNames.SettingsOf(key);
+        bool isOwnKey = name == Prefix + KeyEnd || name == CheckKey("") || IsPartAt(key);
+        if (!isOwnKey)
+            return false;
+
+        bool hasAllKeys = Changes.All(change => change is { Key: not null }) && (Secrets ?? []).All(secret => secret is { Key: not null });
+        if (!hasAllKeys)
+            return false;
+
+        // Reject a rollout that changes settings outside its own prefix. Otherwise, permission to write this key would
+        // allow changing any setting.
+        return Keys.All(changed => changed.StartsWith(Prefix, StringComparison.Ordinal));
     }
 
     public byte[] ToBytes() => JsonSerializer.SerializeToUtf8Bytes(this, Json);

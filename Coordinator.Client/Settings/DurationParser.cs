@@ -33,13 +33,18 @@ internal static partial class DurationParser
     public static TimeSpan? Parse(string text)
     {
         text = text.Trim();
-        return text == "0" ? TimeSpan.Zero
-            : Clock().Match(text) is { Success: true } clock ? OfClock(clock)
-            : WithUnits().Match(text) is { Success: true } parts ? OfParts(parts)
-            // Earlier versions accepted every TimeSpan format, such as 00:00:.5.
-            : text.Contains(':', StringComparison.Ordinal) && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan span)
-                && span >= TimeSpan.Zero && span <= Max ? span
-            : null;
+        if (text == "0")
+            return TimeSpan.Zero;
+        if (Clock().Match(text) is { Success: true } clock)
+            return OfClock(clock);
+        if (WithUnits().Match(text) is { Success: true } parts)
+            return OfParts(parts);
+
+        // Earlier versions accepted every TimeSpan format, such as 00:00:.5.
+        if (!text.Contains(':', StringComparison.Ordinal) || !TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan span))
+            return null;
+
+        return span >= TimeSpan.Zero && span <= Max ? span : null;
     }
 
     /// <summary>

@@ -116,7 +116,8 @@ internal static partial class SecretRedactor
         {
             try
             {
-                Scans.AddOrUpdate(provider, scan = new Scan(provider.GetReloadToken(), [.. Below(null).SelectMany(WithCredentials)]));
+                scan = new Scan(provider.GetReloadToken(), [.. Below(null).SelectMany(WithCredentials)]);
+                Scans.AddOrUpdate(provider, scan);
             }
             // A provider that cannot list its settings must not prevent the report of a failure.
             catch (Exception e)
@@ -124,17 +125,25 @@ internal static partial class SecretRedactor
                 // The exception's message is not logged, because it can also quote a secret.
                 if (scan is null && log is not null && LoggedFailures.TryAdd(provider, e.GetType()))
                     ClientLog.SecretsNotListed(log, provider.GetType(), e.GetType());
+
                 return scan?.Secrets ?? [UnknownSecrets];
             }
         }
+
         return scan.Secrets;
 
         // The shell's PWD and OLDPWD are directories.
         IEnumerable<string> Below(string? section) => provider.GetChildKeys([], section).Distinct(StringComparer.OrdinalIgnoreCase)
             .Select(key => section is null ? key : $"{section}:{key}").Where(path => path is not ("PWD" or "OLDPWD"))
-            .SelectMany(path => provider.TryGet(path, out string? value) && value is { Length: > 0 }
-                ? SecretSettingDetector.Holds(path, value) ? [value] : []
-                : Below(path));
+            .SelectMany(At);
+
+        IEnumerable<string> At(string path)
+        {
+            if (!provider.TryGet(path, out string? value) || value is not { Length: > 0 })
+                return Below(path);
+
+            return SecretSettingDetector.Holds(path, value) ? [value] : [];
+        }
     }
 
     [GeneratedRegex(

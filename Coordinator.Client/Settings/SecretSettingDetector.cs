@@ -20,8 +20,15 @@ internal static partial class SecretSettingDetector
     /// <inheritdoc cref="IsMasked(string, string?, bool)"/>
     public static bool IsMasked(Contracts.ConfigEntry entry) => IsMasked(entry.Key, TextDecoder.Decode(entry.Value.Span), entry.Secret);
 
-    public static bool Holds(string key, string? value) => IsSecret(key, value) || SettingsOf(key, value).Any(setting => IsSecret(setting.Path, setting.Value))
-        || (value is not null && (Credential().IsMatch(value) || NameInValue().Matches(value).Any(name => IsSecret(name.Value))));
+    public static bool Holds(string key, string? value)
+    {
+        if (IsSecret(key, value) || SettingsOf(key, value).Any(setting => IsSecret(setting.Path, setting.Value)))
+            return true;
+        if (value is null)
+            return false;
+
+        return Credential().IsMatch(value) || NameInValue().Matches(value).Any(name => IsSecret(name.Value));
+    }
 
     /// <summary>Returns whether a setting in the value of a stored key is secret because of that key's name.</summary>
     public static bool IsSecretByKey(string key, string path, string? value) =>

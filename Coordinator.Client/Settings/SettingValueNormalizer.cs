@@ -12,9 +12,12 @@ internal static class SettingValueNormalizer
     public static string Clean(string text)
     {
         text = text.Trim().Trim(Unseen).Trim();
-        return text is ['"', .. var inner, '"'] && !inner.Contains('"', StringComparison.Ordinal) ? inner.Trim()
-            : text is ['\'', .. var plain, '\''] && !plain.Contains('\'', StringComparison.Ordinal) ? plain.Trim()
-            : text;
+        return text switch
+        {
+            ['"', .. var inner, '"'] when !inner.Contains('"', StringComparison.Ordinal) => inner.Trim(),
+            ['\'', .. var inner, '\''] when !inner.Contains('\'', StringComparison.Ordinal) => inner.Trim(),
+            _ => text,
+        };
     }
 
     /// <summary>Normalizes a path setting and resolves it to an absolute path.</summary>

@@ -40,16 +40,20 @@ internal sealed class ClusterIdentityValidator(
                     $"Instance {runs.Silo} runs cluster {running}, but this instance's database is empty. All instances must use the same database. "
                     + $"Correct the connection string.");
             }
+
             _seen = running;
             return false;
         }
+
         if (others.FirstOrDefault(other => !other.Responses) is { Silo: { } unresponsive })
             return Wait($"The database is empty, and instance {unresponsive}, which may already run the cluster, is not responding.");
+
         // Wait for silos with lower addresses. Otherwise, silos that start together with separate empty databases would
         // each bootstrap a cluster.
         _startedAt ??= time.GetTimestamp();
         if (others.FirstOrDefault(other => other.IsBefore) is { Silo: { } first } && time.GetElapsedTime(_startedAt.Value) < MaxTurn)
             return Wait($"Waiting for instance {first} to bootstrap the cluster.");
+
         notice.Report(null);
         return true;
     }
@@ -70,6 +74,7 @@ internal sealed class ClusterIdentityValidator(
                     + $"If the other cluster is obsolete, stop its instances first.");
             }
         }
+
         Accept();
     }
 

@@ -36,9 +36,11 @@ internal sealed partial class PeerDatabaseBootstrapper
     {
         if (locations.IsShared)
             return null;
+
         StoredSilo stored = await ClaimAsync(location, database, cancellationToken);
         if (stored.SiloId != location)
             throw new GroupStartException(DescribeMisnamed(location, stored));
+
         return stored.Bootstrap is not null ? null : new ClusterJoinRecord(
             new Guid(_bootstrap!.ClusterId.Span), options.Groups, stored with { Bootstrap = _bootstrap.ToByteArray() });
     }
@@ -53,6 +55,7 @@ internal sealed partial class PeerDatabaseBootstrapper
             if (_claiming.GetValueOrDefault(location) is not { IsCompleted: false })
                 _claiming[location] = ClaimAsync(location, cancellationToken);
         }
+
         Claim[] claims =
             [.. locations.Databases.Select(name => new Claim(name, _claiming[name], IsDown: options.Membership?.Find(name)?.Problem is not null))];
         List<StoredSilo> stored = await GatherAsync(claims, time, log, cancellationToken);
@@ -66,6 +69,7 @@ internal sealed partial class PeerDatabaseBootstrapper
             throw GroupStartException.OtherGroups(groups, options.Groups, isStoredHere: true);
         if (!await AgreesAsync(bootstrap, stored, cancellationToken))
             return null;
+
         PreviousStorageDetector.ThrowIfRefused(
             _evidence with { Found = new Guid(bootstrap.ClusterId.Span), IsRestore = bootstrap.Restore is not null }, marker);
         _bootstrap = bootstrap;
@@ -82,9 +86,11 @@ internal sealed partial class PeerDatabaseBootstrapper
                 OrleansLog.DatabaseWaits(log, location.SiloId, e.Message);
             }
         }
+
         _late = [.. claims.Where(claim => !IsSettled(claim.Place))];
         foreach (Claim late in _late)
             RecordBootstrap(late.Place);
+
         return new Guid(bootstrap.ClusterId.Span);
     }
 
@@ -104,21 +110,26 @@ internal sealed partial class PeerDatabaseBootstrapper
         while (true)
         {
             Task<StoredSilo>[] ended = [.. claims.Select(claim => claim.Stored).Where(claim => claim.IsCompleted)];
+
             // Rethrow configuration errors immediately. An unreachable database is retried later instead.
             foreach (Task<StoredSilo> failed in ended.Where(claim => claim.Exception?.InnerException is GroupStartException))
                 await failed;
+
             Claim[] read = [.. claims.Where(claim => ended.Contains(claim.Stored) && claim.Stored.IsCompletedSuccessfully)];
             Claim[] misnamed = [.. read.Where(claim => claim.Stored.Result.SiloId != claim.Place)];
             List<StoredSilo> stored = [.. read.Except(misnamed).Select(claim => claim.Stored.Result)];
+
             // A clone of another database counts as unavailable, if a majority shows that the other names are correct.
             if (stored.Count == claims.Length || stored.Count(one => one.Bootstrap is not null) > (misnamed.Length == 0 ? 0 : claims.Length / 2))
                 return stored;
             if (misnamed is [var first, ..] && (read.Length == claims.Length || misnamed.Length * 2 >= claims.Length))
                 throw new GroupStartException(DescribeMisnamed(first.Place, await first.Stored));
+
             // A database that failed earlier may contain the cluster and may be available again by now. Rethrow its
             // error, so that the next attempt queries it again.
             foreach (Task<StoredSilo> failed in ended.Where(claim => !claim.IsCompletedSuccessfully))
                 await failed;
+
             await WaitForDatabaseAsync(Task.WhenAny(claims.Select(claim => claim.Stored).Except(ended)), time, log);
         }
     }
@@ -146,8 +157,12 @@ internal sealed partial class PeerDatabaseBootstrapper
                 if (location.SiloId != late.Place)
                 {
                     // Keep checking, so that the database can be emptied without a restart of the servers.
-                    if (DescribeMisnamed(late.Place, location) is var why && why != logged)
-                        OrleansLog.PlaceRefused(log, late.Place, logged = why);
+                    string why = DescribeMisnamed(late.Place, location);
+                    if (why != logged)
+                    {
+                        logged = why;
+                        OrleansLog.PlaceRefused(log, late.Place, why);
+                    }
                 }
                 else if (await AgreesAsync(_bootstrap!, [location], cancellationToken))
                 {
@@ -163,8 +178,12 @@ internal sealed partial class PeerDatabaseBootstrapper
             catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is AlreadyBootstrappedException)
             {
                 if (e.Message != logged)
-                    OrleansLog.DatabaseWaits(log, late.Place, logged = e.Message);
+                {
+                    logged = e.Message;
+                    OrleansLog.DatabaseWaits(log, late.Place, logged);
+                }
             }
+
             await Task.Delay(RetryDelay, time, cancellationToken);
             claimed = ClaimAsync(late.Place, cancellationToken);
         }
@@ -204,18 +223,23 @@ internal sealed partial class PeerDatabaseBootstrapper
                 $"A new cluster requires an odd number of databases, but {stored.Count} are configured. "
                 + $"An even number tolerates no additional failures. You can add more databases later.");
         }
+
         restore.RecordNoCluster();
         if (MustWaitForEvidence())
             return null;
+
         ClusterEvidence evidence = _evidence with { IsRestore = options.Restore is not null };
         if (evidence is { HasWrites: false, IsRestore: false, AcceptsAnyCluster: false } && marker.HasVotesOrAcksAsync is { } readRows)
             evidence = evidence with { HasWrites = await readRows(cancellationToken) };
+
         PreviousStorageDetector.ThrowIfRefused(evidence, marker);
         if (!await one.CanBootstrapAsync(cancellationToken))
             return null;
+
         DateTimeOffset[] times = await Task.WhenAll(stored.Select(async location =>
             await (await databases.OpenAsync(location.SiloId, cancellationToken)).ReadLatestTimeAsync(cancellationToken)));
         ClusterBootstrap bootstrap = _bootstrapper.Plan([.. stored.Select(location => (location.SiloId, location.StorageId))], times.Max());
+
         // If several silos bootstrap concurrently, the first to write to this database wins. The write fails for the
         // other silos, which then join the winner's cluster.
         await StoreInitialPeersAsync(stored[0], bootstrap, cancellationToken);
@@ -249,9 +273,11 @@ internal sealed partial class PeerDatabaseBootstrapper
             await StoreInitialPeersAsync(location, bootstrap, cancellationToken);
         else if (!ClusterBootstrap.Parser.ParseFrom(location.Bootstrap).ClusterId.Equals(bootstrap.ClusterId))
             throw new GroupStartException("The configured databases belong to different clusters.");
+
         PeerDatabase database = await databases.OpenAsync(location.SiloId, cancellationToken);
         foreach (StoredPeer peer in (await database.ReadClusterAsync(cancellationToken))?.Peers ?? [])
             locations.Learn(peer.Key, location.SiloId);
+
         await StorageTrust.CaptureAsync(marker, database, log, cancellationToken);
         _settled[location.SiloId] = location;
     }
@@ -265,11 +291,13 @@ internal sealed partial class PeerDatabaseBootstrapper
         // A database that was added to the configuration after the bootstrap has no initial peers.
         if (GroupBootstrapper.FirstPeersOf(bootstrap, location.SiloId).Count == 0)
             return;
+
         if (!GroupBootstrapper.Lists(bootstrap, location))
         {
             OrleansLog.PlaceIsLost(log, location.SiloId);
             return;
         }
+
         IReadOnlyList<NewPeer> own = GroupBootstrapper.PartOf(bootstrap, location, options.Restore);
         PeerDatabase database = await databases.OpenAsync(location.SiloId, cancellationToken);
         await _bootstrapper.StorePartAsync(database, location, bootstrap, own, cancellationToken);

@@ -67,17 +67,20 @@ internal sealed partial class PeerDatabaseBootstrapper(
                     // Publish the cluster ID before comparing it with those of the other silos. If two silos start
                     // concurrently with different clusters, at least one of them then detects the conflict.
                     _found = ByteString.CopyFrom(clusterId.ToByteArray());
+
                     // Silos that found each other in the peer databases share those databases. The check would only
                     // wait for lost silos.
                     if (options.IsApplicationInstance || options.Membership is { HasMoved: true })
                         one.Accept();
                     else
                         await one.CheckAsync(clusterId, cancellationToken);
+
                     notice.Report(null);
                     if (_evidenceProblem is null)
                         ClusterIdFile.TryRemember(marker, clusterId, log);
                     else
                         PeerHostLogMessages.ClusterIdFileSkipped(log, _evidenceProblem);
+
                     _isBootstrapped = true;
                     return clusterId;
                 }
@@ -94,6 +97,7 @@ internal sealed partial class PeerDatabaseBootstrapper(
                 LogLevel level = e is AlreadyBootstrappedException ? LogLevel.Information : LogLevel.Warning;
                 OrleansLog.FoundingWaits(log, level, e.Message);
             }
+
             await Task.Delay(RetryDelay, time, cancellationToken);
             if (_evidenceProblem is not null)
                 ReadLocalEvidence();
@@ -113,6 +117,7 @@ internal sealed partial class PeerDatabaseBootstrapper(
                 {
                     if (await database.FindPeerAsync(key, cancellationToken) is not null)
                         locations.Learn(key, location);
+
                     continue;
                 }
             }
@@ -120,8 +125,10 @@ internal sealed partial class PeerDatabaseBootstrapper(
             {
                 OrleansLog.DatabaseWaits(log, location, e.Message);
             }
+
             isEverywhere = false;
         }
+
         return isEverywhere;
     }
 
@@ -131,16 +138,19 @@ internal sealed partial class PeerDatabaseBootstrapper(
     {
         if (MustWaitForEvidence())
             return null;
+
         PeerDatabase database = await databases.OpenAsync("(shared)", cancellationToken);
         if (await database.ReadSiloAsync(cancellationToken) is { } silo)
         {
             throw new GroupStartException(
                 $"The database cannot be shared by all peers, because it already belongs to the silo or named database {silo.SiloId}.");
         }
+
         if (await database.ReadClusterAsync(cancellationToken) is { } stored)
         {
             if (stored.Groups != options.Groups)
                 throw GroupStartException.OtherGroups(stored.Groups, options.Groups, isStoredHere: true);
+
             var cluster = new ClusterBootstrap
             {
                 ClusterId = ByteString.CopyFrom(stored.ClusterId.ToByteArray()),
@@ -148,16 +158,19 @@ internal sealed partial class PeerDatabaseBootstrapper(
             };
             if (!await restore.AgreesAsync(cluster, [database], lacking: [], cancellationToken))
                 return null;
+
             PreviousStorageDetector.ThrowIfRefused(_evidence with { Found = stored.ClusterId, IsRestore = cluster.Restore is not null }, marker);
             await StorageTrust.CaptureAsync(marker, database, log, cancellationToken);
             LearnShared(stored.Peers.Select(peer => peer.Key));
             return stored.ClusterId;
         }
+
         restore.RecordNoCluster();
         PreviousStorageDetector.ThrowIfRefused(_evidence with { IsRestore = options.Restore is not null }, marker);
         await StorageTrust.CaptureAsync(marker, database, log, cancellationToken);
         if (!await one.CanBootstrapAsync(cancellationToken))
             return null;
+
         (string, Guid)[] places =
             [.. Enumerable.Range(1, options.Peers).Select(number => (PeerStorageLocations.SharedLocation(new(number)), GroupBootstrapper.RandomId()))];
         (Guid clusterId, IReadOnlyList<NewPeer> peers) = await _bootstrapper.CreateSharedAsync(
@@ -170,7 +183,8 @@ internal sealed partial class PeerDatabaseBootstrapper(
     {
         try
         {
-            (_evidence, _evidenceProblem) = (PreviousStorageDetector.Read(marker), null);
+            _evidence = PreviousStorageDetector.Read(marker);
+            _evidenceProblem = null;
             notice.Report(null);
         }
         catch (GroupStartException e)
@@ -184,6 +198,7 @@ internal sealed partial class PeerDatabaseBootstrapper(
     {
         if (_evidenceProblem is null)
             return false;
+
         notice.Report(_evidenceProblem);
         return true;
     }

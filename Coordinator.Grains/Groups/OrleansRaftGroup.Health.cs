@@ -25,6 +25,7 @@ internal sealed partial class OrleansRaftGroup
         GroupStatusView view = Hosted.View();
         if (view.Members.Count == 0)
             return null;
+
         var members = new ConfState
         {
             Voters = IdsOf(view, member => member.Voter),
@@ -50,9 +51,12 @@ internal sealed partial class OrleansRaftGroup
 
     public DatabaseHealth GetDatabaseHealth() => _databases.Health();
 
-    private string DurabilityMarkers => _locations.IsShared
-        ? (Options.DurabilityMarkerFolder is not null ? "the durability marker file and the clients" : "the clients")
-        : "the durability markers outside it and the clients";
+    private string DurabilityMarkers => _locations.IsShared switch
+    {
+        true when Options.DurabilityMarkerFolder is not null => "the durability marker file and the clients",
+        true => "the clients",
+        false => "the durability markers outside it and the clients",
+    };
 
     private (int, string?) GetMembershipTolerance() => Options.Membership?.GetTolerance()
         ?? (_locations.IsShared ? (int.MaxValue, null) : (0, "No peer can start or move without the database of the grain directory."));
@@ -87,9 +91,15 @@ internal sealed partial class OrleansRaftGroup
     /// Returns the PostgreSQL server that stores a voter, or <see langword="null"/> if the voter is not running or its
     /// database is unreachable.
     /// </summary>
-    private string? ServerOf(GroupStatusView view, PeerId voter) =>
-        view.Members.FirstOrDefault(member => member.PeerId == voter.Value) is { } member
-        && view.FactOf(member) is { } fact && PeerStatusMapper.Runs(fact)
-            ? RemoteSiloStatusCache.NameOf(_storage.DatabaseAt(member.Silo)?.Health.System ?? 0)
-            : null;
+    private string? ServerOf(GroupStatusView view, PeerId voter)
+    {
+        if (view.Members.FirstOrDefault(member => member.PeerId == voter.Value) is not { } member)
+            return null;
+
+        bool isRunning = view.FactOf(member) is { } fact && PeerStatusMapper.Runs(fact);
+        if (!isRunning)
+            return null;
+
+        return RemoteSiloStatusCache.NameOf(_storage.DatabaseAt(member.Silo)?.Health.System ?? 0);
+    }
 }

@@ -47,6 +47,7 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
         string before = LocationOf(peer);
         if (!_locations.Learn(new(Group, peer), location, isListed))
             return;
+
         Publish(location);
         Publish(before);
     }
@@ -66,11 +67,13 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
     {
         if (location.Length == 0)
             return GroupAdminRequestHandler.Rejected(ErrorCode.SiloNotFound, "Specify the database for the new peer in \"silo\".");
+
         if (!_locations.IsShared && !_locations.Databases.Contains(location))
         {
             return GroupAdminRequestHandler.Rejected(
                 ErrorCode.SiloNotFound, $"Database {location} is not listed in Coordinator:Orleans:Databases on the leader's silo {_storage.Owner}.");
         }
+
         return _storage.DatabaseAt(location) is null
             ? GroupAdminRequestHandler.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable or has not been read yet.")
             : null;
@@ -80,6 +83,7 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
     {
         if (_storage.DatabaseAt(location) is not { } database)
             return PeerCreator.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
+
         var maker = new PeerCreator(new DatabaseStorageLocation(this, _locations, _storage, _grains, location, database), _log);
         PeerMade made = await CreateWithTimeoutAsync(maker, id, purpose, cancellationToken);
         if (_locations.IsShared && made.PeerId != 0)
@@ -113,6 +117,7 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
             return known.IsGone;
         if (_storage.DatabaseAt(peer.Silo) is not { } database)
             return null;
+
         try
         {
             bool isGone = await database.FindPeerAsync(new(Group, peer.Id), cancellationToken) != peer.StorageId;
@@ -129,13 +134,17 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
     public UnreportedPeerStatus DescribeAbsent(MemberFact member)
     {
         string database = TitleOf(member.Silo);
-        return _gone.TryGetValue(new PeerId(member.PeerId), out (long At, bool IsGone) known) && known.IsGone
-            ? UnreportedPeerStatus.Lost(_locations.IsShared
+        bool isGone = _gone.TryGetValue(new PeerId(member.PeerId), out (long At, bool IsGone) known) && known.IsGone;
+        if (isGone)
+        {
+            return UnreportedPeerStatus.Lost(_locations.IsShared
                 ? $"{database} no longer contains the store, which is being replaced."
-                : $"{database} no longer contains the peer. Replace the peer.")
-            : UnreportedPeerStatus.Unknown(_storage.DatabaseAt(member.Silo) is null
-                ? $"{database} is unreachable or corrupt."
-                : "No instance has taken over yet.");
+                : $"{database} no longer contains the peer. Replace the peer.");
+        }
+
+        return UnreportedPeerStatus.Unknown(_storage.DatabaseAt(member.Silo) is null
+            ? $"{database} is unreachable or corrupt."
+            : "No instance has taken over yet.");
     }
 
     public async Task ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken)
@@ -177,6 +186,7 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
             _others.Forget(location);
             _others.List(Members());
         }
+
         // Publish the location's status again, because another peer may still be stored there.
         Publish(location);
     }

@@ -50,6 +50,7 @@ internal sealed partial class OrleansRaftGroup
     {
         if (_hostedPeers.ContainsKey(peer))
             return _address;
+
         lock (_publishing)
             return _remotePeers.GetValueOrDefault(peer)?.Silo;
     }
@@ -69,15 +70,18 @@ internal sealed partial class OrleansRaftGroup
         {
             if (Equals(_remotePeers.GetValueOrDefault(peer), reported))
                 return;
+
             if (reported is null)
                 _remotePeers.Remove(peer);
             else
                 (_remotePeers[peer], _reportedLevel) = (reported, Math.Max(_reportedLevel, reported.Fact.FeatureLevel));
         }
+
         Hosted.Changed();
         Publish(peer);
         if (reported is null)
             Lost(peer);
+
         Gateway.LeadershipChanged();
     }
 
@@ -126,10 +130,16 @@ internal sealed partial class OrleansRaftGroup
                 missing = status.Leader;
             }
         }
+
         if (missing != _missingLeader)
-            (_missingLeader, _leaderMissingSince) = (missing, Time.GetTimestamp());
+        {
+            _missingLeader = missing;
+            _leaderMissingSince = Time.GetTimestamp();
+        }
+
         if (missing.IsNone || Time.GetElapsedTime(_leaderMissingSince) < MissingLeaderTimeout)
             return;
+
         _missingLeader = default;
         foreach (PeerLoop peer in Peers)
             peer.Post(replica => replica.ForgetLeader(missing));
@@ -140,6 +150,7 @@ internal sealed partial class OrleansRaftGroup
     {
         if (FindHosted(peer) is not { Loop: { } loop } hosted)
             return;
+
         OrleansLog.PeerMoves(_log, hosted.Key.ToString(), silo.ToString());
         if (Gateway.Leader() == loop)
             await Hosted.TransferLeader(Options.HandOverTimeout).ToAsync(PeerId.None, cancellationToken);
@@ -150,6 +161,7 @@ internal sealed partial class OrleansRaftGroup
     {
         if (FindHosted(leader)?.Loop is { } here)
             return here.Status is { Service: ServiceState.Running, Role: RaftState.Leader };
+
         lock (_publishing)
             return _remotePeers.GetValueOrDefault(leader)?.Fact is { } fact && PeerStatusMapper.Leads(fact) && fact.Term >= term.Value;
     }
@@ -167,6 +179,7 @@ internal sealed partial class OrleansRaftGroup
     {
         if (FindHosted(peer) is { } hosted)
             return hosted.Runs;
+
         lock (_publishing)
             return _remotePeers.ContainsKey(peer);
     }
@@ -191,6 +204,7 @@ internal sealed partial class OrleansRaftGroup
             bool isStopping = reported.Any(one => one.IsStopping) || (_grains.IsStopping && there.Any(_hostedPeers.ContainsKey));
             if (there.Count > 0 && !_others.IsListed(location))
                 _others.List(Members());
+
             // Clients are referred to this URL, so it must belong to the silo that receives forwarded requests.
             string url = _remotePeers.GetValueOrDefault(PeerAt(location))?.Url ?? "";
             _others.Update(location, new SiloFacts { Stopping = isStopping, Url = url }, [.. reported.Select(one => one.Fact)]);
@@ -212,6 +226,7 @@ internal sealed partial class OrleansRaftGroup
                     found = peer;
             }
         }
+
         return found;
     }
 

@@ -44,9 +44,22 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
         ForwardedRequestTracker forwarded,
         PeerActivationBackoff tombstones, PeerStorage storage, PeerStorageLocations locations, PeerDatabases databases, ILogger log)
     {
-        (Group, Options, Tombstones, _groups, _cluster, _log) = (group, options, tombstones, groups, cluster, log);
-        (_address, _names, _abilities, _reports, _pace) = (silo.SiloAddress, names, abilities, reports, pace);
-        (_grains, _forwarded, _storage, _locations, _databases) = (grains, forwarded, storage, locations, databases);
+        Group = group;
+        Options = options;
+        Tombstones = tombstones;
+        _groups = groups;
+        _cluster = cluster;
+        _log = log;
+        _address = silo.SiloAddress;
+        _names = names;
+        _abilities = abilities;
+        _reports = reports;
+        _pace = pace;
+        _grains = grains;
+        _forwarded = forwarded;
+        _storage = storage;
+        _locations = locations;
+        _databases = databases;
         _others = new RemoteSiloStatusCache(own: "", Members(), group, Transport(), member => LocationOf(member.Id));
         Hosted = new HostedGroup(group, hosted, this, _others, Time, log);
     }
@@ -92,6 +105,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
         HostedPeer? replaced;
         lock (_publishing)
             (replaced, _hostedPeers[key.Peer]) = (FindHosted(key.Peer), hosted);
+
         // A peer that runs without a grain has no deactivation that stops it.
         _ = replaced?.DisposeAsync().AsTask();
         hosted.Start();
@@ -109,10 +123,14 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
     }
 
     /// <summary>Closes the connections that only peers need, if this silo is compact and runs no peer.</summary>
-    public Task CloseIdleConnectionsAsync() =>
-        Options.IsApplicationInstance && !_grains.IsStopping && _groups.All(group => group.Peers.Count == 0) && _databases.Find("") is { } database
-            ? database.CloseIdleAsync()
-            : Task.CompletedTask;
+    public Task CloseIdleConnectionsAsync()
+    {
+        if (!Options.IsApplicationInstance || _grains.IsStopping)
+            return Task.CompletedTask;
+
+        bool runsNoPeer = _groups.All(group => group.Peers.Count == 0);
+        return runsNoPeer && _databases.Find("") is { } database ? database.CloseIdleAsync() : Task.CompletedTask;
+    }
 
     public PeerLoop Run(HostedPeer hosted, ActivatedPeer activated, PeerAddition? addition, PeerDatabase database)
     {
@@ -138,6 +156,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
     {
         Hosted.Attach(() => _hostedPeers.Values.Select(one => one.Loop).OfType<PeerLoop>());
         Publish(hosted.Key.Peer);
+
         // If all peers are local, as on a silo that starts alone, start the election immediately.
         lock (_publishing)
             _areAllPeersLocal = Hosted.Peers.Count == _locations.PeersOf(Group).Count;

@@ -39,12 +39,19 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
         string.Concat(databases.Select(one => (one.Problem ?? FindRejection(one.Name)) is { } problem ? $" Database {one.Name}: {problem.TrimEnd('.')}." : ""));
 
     /// <summary>Returns why a database is not the one that the cluster knows by its name, or null.</summary>
-    public string? FindRejection(string database) => !_copies.TryGetValue(database, out Copy? copy) ? null
-        : copy.FindCloneSource(database) is { } source
-            ? $"It contains the data of database {source}. Correct Coordinator:Orleans:Databases:{database}, or empty the database if it is a clone."
-        : _recent is { } recent && copy.IsReplaced(database, recent.Voters)
-            ? $"The cluster uses another database under this name. Stop this server if it was replaced, or correct Coordinator:Orleans:Databases:{database}."
-        : null;
+    public string? FindRejection(string database)
+    {
+        if (!_copies.TryGetValue(database, out Copy? copy))
+            return null;
+
+        string option = $"Coordinator:Orleans:Databases:{database}";
+        if (copy.FindCloneSource(database) is { } source)
+            return $"It contains the data of database {source}. Correct {option}, or empty the database if it is a clone.";
+        if (_recent is { } recent && copy.IsReplaced(database, recent.Voters))
+            return $"The cluster uses another database under this name. Stop this server if it was replaced, or correct {option}.";
+
+        return null;
+    }
 
     /// <summary>Returns whether the database was last seen with a copy that counts toward the quorum.</summary>
     public bool IsVoter(MembershipDatabase database) =>

@@ -50,6 +50,7 @@ internal sealed class PeerHandover(
         foreach (OrleansRaftGroup group in groups)
             group.PublishStopping();
         await Task.WhenAll(HandOverAsync(), drained);
+
         // The grain calls that just completed may have activated more peers.
         await HandOverAsync();
     }
@@ -58,6 +59,7 @@ internal sealed class PeerHandover(
     {
         if (options.OwnsMembership)
             return;
+
         await _deactivating.CancelAsync();
         polls.PollNow();
     }
@@ -82,6 +84,7 @@ internal sealed class PeerHandover(
         {
             if (!peers.IsStopping || !_needsPeers)
                 return;
+
             if (!DecideToKeepPeers())
             {
                 if (Deactivating.IsCancellationRequested && _handingOver.IsCompleted)
@@ -136,9 +139,15 @@ internal sealed class PeerHandover(
     }));
 
     /// <summary>Chooses the first silo that needs peers, unless a starting silo is about to activate them.</summary>
-    private bool StartsMissingPeers() =>
-        !AwaitsFirstPoll() && reports.Silos().Where(other => other.IsReached).All(other =>
-            other.Facts.Stopping && (!NeedsPeersOfThisCluster(other.Address) || locator.Own.CompareTo(other.Address) < 0));
+    private bool StartsMissingPeers()
+    {
+        if (AwaitsFirstPoll())
+            return false;
+
+        return reports.Silos().Where(other => other.IsReached).All(other => other.Facts.Stopping && !Precedes(other.Address));
+
+        bool Precedes(SiloAddress other) => NeedsPeersOfThisCluster(other) && locator.Own.CompareTo(other) >= 0;
+    }
 
     private bool OtherSilosNeedPeers() => AwaitsFirstPoll() || reports.Silos().Any(other => other.IsReached && NeedsPeersOfThisCluster(other.Address));
 

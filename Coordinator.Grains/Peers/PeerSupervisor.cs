@@ -40,6 +40,7 @@ internal sealed partial class PeerSupervisor(
             {
                 if (mayBeDead)
                     await Task.WhenAll(OthersOf(Live()).Select(other => poller.CheckExitAsync(other, stopping)));
+
                 Supervise(stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
@@ -52,13 +53,16 @@ internal sealed partial class PeerSupervisor(
             {
                 // This silo is stopping.
             }
+
             if (!groups.IsReady)
                 pace.ResumeFastPolling();
+
             await Task.WhenAny(connectionEnded, disturbed, PollIntervalAligner.DelayAsync(pace.Interval, TimeProvider.System, stopping));
             mayBeDead = connectionEnded.IsCompleted;
             if (mayBeDead)
                 pace.ResumeFastPolling();
         }
+
         await Task.WhenAll(_asked.Values.Concat(_begun.Values));
     }
 
@@ -71,9 +75,11 @@ internal sealed partial class PeerSupervisor(
             if (snapshot.Version != known)
             {
                 pace.ResumeFastPolling();
+
                 // The peers of a silo that has left can be activated now.
                 pace.PollNow();
             }
+
             known = snapshot.Version;
         }
     }
@@ -94,8 +100,10 @@ internal sealed partial class PeerSupervisor(
             if (!_asked.ContainsKey(other))
                 _asked[other] = PollAsync(other, stopping);
         }
+
         foreach (OrleansRaftGroup group in groups)
             group.CheckForMissingLeader();
+
         handover.Supervise();
         if (reports.FindInactive(elsewhere) is { } nowhere)
             ActivateMissing(nowhere, [.. live.Where(abilities.IsOfCluster)], stopping);
@@ -112,9 +120,11 @@ internal sealed partial class PeerSupervisor(
     {
         RemoveEnded(_begun);
         int own = Array.IndexOf(live, whereabouts.Own);
+
         // This silo is stopping or has not joined the cluster yet.
         if (own < 0)
             return;
+
         long now = TimeProvider.System.GetTimestamp();
         _inactiveSince = nowhere.ToDictionary(key => key, key => _inactiveSince.GetValueOrDefault(key, now));
         foreach ((PeerKey key, long since) in _inactiveSince)

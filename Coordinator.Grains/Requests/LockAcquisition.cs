@@ -34,10 +34,13 @@ internal sealed class LockAcquisition
 
     public LockAcquisition(IGrainGateway gateway, string name, LockRequest request)
     {
-        (_gateway, _requests, _request) = (gateway, new(gateway, name), request);
+        _gateway = gateway;
+        _requests = new(gateway, name);
+        _request = request;
         ApiGrainRequestSender.CheckWait(request.Wait);
         _acquire = new() { AcquireLock = new() { Name = name, WaitUs = (long)request.Wait.TotalMicroseconds, Label = request.Label ?? "" } };
         ApiGrainRequestSender.Validate(_acquire);
+
         // All versions must derive the same nonce, because a retry can reach any silo during an upgrade.
         _nonce = ApiGrainRequestSender.NonceOf(request.Nonce, _acquire);
     }
@@ -52,9 +55,13 @@ internal sealed class LockAcquisition
 
     private bool CallerPolls => _request.RemainingWait is not null;
 
-    public Task<LockGrant?> RunAsync(CancellationToken cancellationToken) => _request.IsWithdrawal ? WithdrawAsync()
-        : CallerPolls ? PollAsync(cancellationToken)
-        : PollUntilDecidedAsync(cancellationToken);
+    public Task<LockGrant?> RunAsync(CancellationToken cancellationToken)
+    {
+        if (_request.IsWithdrawal)
+            return WithdrawAsync();
+
+        return CallerPolls ? PollAsync(cancellationToken) : PollUntilDecidedAsync(cancellationToken);
+    }
 
     private async Task<LockGrant?> WithdrawAsync()
     {
@@ -96,12 +103,15 @@ internal sealed class LockAcquisition
         CommandResult? result = await AcquireAsync(cancellationToken);
         if (result is null or { Error: ErrorCode.SessionNotFound or ErrorCode.OutcomeUnknown })
             return LockGrant.Pending;
+
         if (result.Outcome == Outcome.Granted)
         {
             LockGrant grant = new(Name, result.Token, _request.Ttl, _sessionId);
             return result.TtlUs == TtlUs ? grant : await VerifyAsync(grant);
         }
+
         await _requests.CloseSessionAsync(_sessionId);
+
         // A wait that another call canceled proves no conflict, so the next poll starts again.
         return result.Error == ErrorCode.LockNotAcquired ? null : LockGrant.Pending;
     }
@@ -111,6 +121,7 @@ internal sealed class LockAcquisition
         CommandResult session = await requests.OpenSessionAsync(_nonce, _request.Ttl, ProvisionalTtl);
         if (session.TtlUs == TtlUs)
             return session.SessionId;
+
         // The nonce does not cover the TTL, but a copy with another TTL is not a retry.
         _nonce = ApiGrainRequestSender.NonceOf(_request.Nonce, new CreateSession { Nonce = _nonce, TtlUs = TtlUs });
         return await OpenSessionAsync(requests);
@@ -122,12 +133,15 @@ internal sealed class LockAcquisition
     {
         TimeSpan wait = RemainingWait;
         _acquire.SessionId = _sessionId;
+
         // An earlier poll can still be queued, and the gateway cancels it only at the end of a wait other than zero.
         _acquire.AcquireLock.WaitUs = _acquire.AcquireLock.WaitUs == 0 ? 0 : Math.Max(1, (long)wait.TotalMicroseconds);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _gateway.Stopping);
         if (wait > RetriedGrainCall.PollTime)
             ended.CancelAfter(RetriedGrainCall.PollTime);
+
         ApiGrainRequestSender requests = new(_gateway, Name, ended.Token);
+
         // Only the next poll repeats an interrupted acquire, because a repetition collects the grant.
         Task<CommandResult> acquiring = requests.ExecuteAsync(_acquire, ErrorCode.LockNotAcquired, ErrorCode.SessionNotFound, ErrorCode.OutcomeUnknown);
         try
@@ -137,6 +151,7 @@ internal sealed class LockAcquisition
                 await ((Task)acquiring).WaitAsync(ProvisionalTtl / 3, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (acquiring.IsCompleted)
                     return await acquiring;
+
                 await requests.KeepAliveAsync(_sessionId);
             }
         }
@@ -162,7 +177,9 @@ internal sealed class LockAcquisition
             return LockGrant.Pending;
         if (session.Holdings.Any(held => held.Token == grant.FencingToken))
             return session.TtlUs == TtlUs && await OpenSessionAsync(_requests) == grant.SessionId ? grant : LockGrant.Pending;
+
         await _requests.CloseSessionAsync(grant.SessionId);
+
         // A caller that repeats its own request might have used the grant, and must not undo the forced release.
         return CallerPolls ? LockGrant.Pending : null;
     }

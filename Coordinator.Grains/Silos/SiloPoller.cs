@@ -67,15 +67,20 @@ internal sealed class SiloPoller(
                 port = await SiloPortProbe.ProbeAsync(other.Endpoint, stopping);
             if (response.IsCompletedSuccessfully)
                 return await response;
+
             bool hasReturned = probes.PortOf(other) == PortProbeResult.Unreachable && !reports.IsReached(other);
             await ReportAsync(other, port, isLost: probe >= ProbesOfLostPoll, stopping);
+
             // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
-            if (options.OwnsMembership && port == PortProbeResult.Open && !response.IsCompletedSuccessfully
-                && (hasReturned || (response.IsFaulted && probe >= ProbesOfLostPoll)) && SiloDisconnectMonitor.TryClose(services, other))
+            bool acceptsButDoesNotRespond = port == PortProbeResult.Open && !response.IsCompletedSuccessfully;
+            bool hasFailedRepeatedly = response.IsFaulted && probe >= ProbesOfLostPoll;
+            bool hasStaleConnections = acceptsButDoesNotRespond && (hasReturned || hasFailedRepeatedly);
+            if (options.OwnsMembership && hasStaleConnections && SiloDisconnectMonitor.TryClose(services, other))
             {
                 forwarded.Fail(other);
                 throw new TimeoutException("The instance accepts connections, but did not respond on the existing ones. They were closed.");
             }
+
             if (response.IsCompleted)
                 return await response;
         }

@@ -44,7 +44,8 @@ internal static class AdvertisedAddressResolver
     /// the first IPv6 address that is not link-local.
     /// </summary>
     internal static IPAddress? Choose(IEnumerable<IPAddress> addresses, bool hasV6) => addresses
-        .Where(address => !IPAddress.IsLoopback(address) && (address.AddressFamily == AddressFamily.InterNetwork || (hasV6 && !address.IsIPv6LinkLocal)))
+        .Where(address => !IPAddress.IsLoopback(address))
+        .Where(address => address.AddressFamily == AddressFamily.InterNetwork || (hasV6 && !address.IsIPv6LinkLocal))
         .OrderBy(address => address.AddressFamily == AddressFamily.InterNetwork ? 0 : 1)
         .FirstOrDefault();
 }

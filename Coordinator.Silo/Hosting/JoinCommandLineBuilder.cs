@@ -42,6 +42,7 @@ internal static class JoinCommandLineBuilder
         List<string> command = [program];
         if (Path.GetFileNameWithoutExtension(program).Equals("dotnet", StringComparison.OrdinalIgnoreCase))
             command.Add(Path.GetFullPath(words[0]));
+
         command.AddRange(["--join", folder]);
         for (int i = 1; i < words.Count; i++)
         {
@@ -51,17 +52,28 @@ internal static class JoinCommandLineBuilder
                 value = words[++i];
             if (Own.Any(own => name.StartsWith(own, StringComparison.OrdinalIgnoreCase)))
                 continue;
+
             if (value is not null && Paths.Contains(name, StringComparer.OrdinalIgnoreCase))
                 value = SettingValueNormalizer.ResolvePath(value, out _);
-            command.AddRange(value is null ? [name] : hasValueApart ? [name, value] : [$"{name}={value}"]);
+
+            if (value is null)
+                command.Add(name);
+            else
+                command.AddRange(hasValueApart ? [name, value] : [$"{name}={value}"]);
         }
+
         string line = string.Join(' ', command.Select(Quoted));
+
         // Without the call operator, PowerShell treats a quoted path as a string instead of a command.
         return line.StartsWith('"') ? $"& {line}" : line;
     }
 
-    internal static string Quoted(string word) =>
-        word.Length > 0 && word.All(c => char.IsAsciiLetterOrDigit(c) || "/\\:._-=,".Contains(c, StringComparison.Ordinal))
-            ? word
-            : OperatingSystem.IsWindows() ? $"\"{word}\"" : $"'{word.Replace("'", "'\\''", StringComparison.Ordinal)}'";
+    internal static string Quoted(string word)
+    {
+        bool isPlain = word.Length > 0 && word.All(c => char.IsAsciiLetterOrDigit(c) || "/\\:._-=,".Contains(c, StringComparison.Ordinal));
+        if (isPlain)
+            return word;
+
+        return OperatingSystem.IsWindows() ? $"\"{word}\"" : $"'{word.Replace("'", "'\\''", StringComparison.Ordinal)}'";
+    }
 }

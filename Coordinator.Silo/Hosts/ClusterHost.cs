@@ -82,8 +82,10 @@ internal sealed class ClusterHost : SiloHost
             await host.DisposeAsync();
             if ((e is IOException or SocketException ? host.LinksRejected(e) : ToStartupException(e, connectionString)) is { } explained)
                 throw explained;
+
             throw;
         }
+
         serve(host);
         host._joining = host.JoinAsync();
         return host;
@@ -99,6 +101,7 @@ internal sealed class ClusterHost : SiloHost
         await _joining;
         if (_groups is not null)
             await _groups.HandOverAsync();
+
         // Stop the Raft peers before closing the links to other silos. When a link closes, the other silo assumes that
         // this silo has stopped, so this silo's peers must not send any more messages.
         if (_groups is not null)
@@ -107,6 +110,7 @@ internal sealed class ClusterHost : SiloHost
             await _links.DisposeAsync();
         if (_origin is not null)
             await _origin.DisposeAsync();
+
         _stopping.Dispose();
     }
 
@@ -194,6 +198,7 @@ internal sealed class ClusterHost : SiloHost
     {
         if (rejection != LinkRefusal.SiloIdTaken)
             return;
+
         _logger.SiloIdTaken(_options.SiloId, silo);
         _failed.TrySetException(new StartupException(ExitCode.SiloIdTaken, $"Server {silo} rejected this server: {message}"));
     }

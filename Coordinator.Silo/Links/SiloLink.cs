@@ -42,9 +42,11 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
     {
         if (_current is { } connection && connection.TrySend(envelope))
             return;
+
         _counters.Dropped();
         if (envelope.Message.Type == MessageType.Snap)
             context.Handlers.SnapshotFailed(envelope);
+
         long now = context.Time.GetTimestamp(), last = Interlocked.Read(ref _reportedAt);
         if ((last == 0 || context.Time.GetElapsedTime(last, now) >= context.Options.UnreachableInterval)
             && Interlocked.CompareExchange(ref _reportedAt, now, last) == last)
@@ -82,8 +84,10 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
                 await connection.Ended;
             else
                 await HandleDialAsync(await dialer.DialAsync(stopping), stopping);
+
             await PauseAsync(stopping);
         }
+
         if (_current is { } last)
         {
             last.Close();
@@ -113,6 +117,7 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
         {
             _admission.Release();
         }
+
         await running;
     }
 
@@ -125,6 +130,7 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
             return (LinkRefusal.SiloStopping, $"Server {context.Options.SiloId} is stopping.");
         if (_current is not { } holder)
             return (LinkRefusal.Accepted, "");
+
         bool same = holder.Process == handshake.Process;
         if (!(same && handshake.Purpose == LinkPurpose.OpenLink) && await holder.IsAliveAsync(context.Options.AliveWait))
         {
@@ -134,6 +140,7 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
                     $"Another process is already running as server {handshake.Silo} and has just responded to server {context.Options.SiloId}. "
                     + $"Stop that process, or give this server a different id.");
         }
+
         holder.Abort(same ? "The other server is reopening the link." : "The other server has restarted.");
         await holder.Ended;
         return (LinkRefusal.Accepted, "");
@@ -143,6 +150,7 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
     {
         LinkConnection connection = new(handshake, context, _counters);
         long since = context.Time.GetTimestamp();
+
         // Hold the lock, so that a concurrent call to `SiloLinks.Tell` cannot send a newer silo status before this
         // method sends the current status.
         lock (_reporting)
@@ -151,6 +159,7 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
             if (_facts is { } facts)
                 connection.Report(facts);
         }
+
         context.Log.LinkIsUp(peer.SiloId);
         context.Handlers.LinkUp(peer.SiloId);
         string reason = "The link failed with an internal error.";
@@ -165,12 +174,14 @@ internal sealed class SiloLink(SharedSiloLinkContext context, LinkPeer peer)
             // end and would not report it.
             context.Log.LinkFailed(e, peer.SiloId);
         }
+
         Interlocked.Exchange(ref _downSince, context.Time.GetTimestamp());
         _hasLoggedAbsence = false;
         _current = null;
         context.Handlers.LinkLost(peer.SiloId);
         if (context.Time.GetElapsedTime(since) >= context.Options.DeadAfter)
             _backoff.Reset();
+
         context.Log.LinkIsLost(LinkConnection.IsOrderlyClose(reason) ? LogLevel.Information : LogLevel.Warning, peer.SiloId, reason);
         await connection.FinishAsync();
     }

@@ -72,11 +72,14 @@ internal static class OrleansOptionsReader
             text => Uri.TryCreate(text, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" && url.AbsolutePath == "/" ? url : null,
             "http://NAME:PORT or https://NAME:PORT (the address at which clients reach this server)");
 
-    private static string? FindAdjacentAuthority(CertificateOptions? certificate) =>
-        certificate is not null && Path.Combine(Path.GetDirectoryName(certificate.File)!, CertificatesCommand.Authority) is var file
-        && (certificate.IsCreated || File.Exists(file))
-            ? file
-            : null;
+    private static string? FindAdjacentAuthority(CertificateOptions? certificate)
+    {
+        if (certificate is null)
+            return null;
+
+        string file = Path.Combine(Path.GetDirectoryName(certificate.File)!, CertificatesCommand.Authority);
+        return certificate.IsCreated || File.Exists(file) ? file : null;
+    }
 
     private static IReadOnlyDictionary<string, string> ReadDatabases(SettingReader settings)
     {

@@ -87,11 +87,17 @@ public static class AccessRules
         return CheckLabel("identity", identity.Name) ?? CheckLabel("address", identity.Address) ?? CheckAll("group", identity.Groups);
     }
 
-    internal static (ErrorCode, string)? Check(CreateAccessToken create) =>
-        create.Hash.Length != HashBytes ? Invalid($"The token hash must be {HashBytes} bytes long, but is {create.Hash.Length}.")
-        : create.Groups.Count > GroupsMax ? Invalid($"An access token can have at most {GroupsMax} groups.")
-        : create.CreatedUnixMs < 0 || create.ExpiresUnixMs < 0 ? Invalid("The creation and expiration times of an access token must not be negative.")
-        : CheckText("identity", create.Identity) ?? CheckAll("group", create.Groups) ?? CheckLabel("note", create.Note);
+    internal static (ErrorCode, string)? Check(CreateAccessToken create)
+    {
+        if (create.Hash.Length != HashBytes)
+            return Invalid($"The token hash must be {HashBytes} bytes long, but is {create.Hash.Length}.");
+        if (create.Groups.Count > GroupsMax)
+            return Invalid($"An access token can have at most {GroupsMax} groups.");
+        if (create.CreatedUnixMs < 0 || create.ExpiresUnixMs < 0)
+            return Invalid("The creation and expiration times of an access token must not be negative.");
+
+        return CheckText("identity", create.Identity) ?? CheckAll("group", create.Groups) ?? CheckLabel("note", create.Note);
+    }
 
     /// <summary>
     /// Checks that the creation and expiration times of an access token are not later than <see cref="UnixMsMax"/>.

@@ -58,24 +58,45 @@ public static class ClusterRules
     {
         if (ResourceName.PrefixProblem(report.Prefix) is { } problem)
             return Invalid(problem);
-        if (report.Instance.Length is 0 or > Limits.LabelBytesMax || report.Labels.Count > ReportedLabelsMax || report.Checked.Count > ReportedChecksMax
-            || report.Releases.Count > ReportedChecksMax || report.Checked.Any(one => one.Unhealthy.Count > ReportedChecksMax)
-            || report.InvalidOptions.Count > ReportedChecksMax || report.FeatureFlags.Count > MaxReportedFlags || report.Flags?.States.Count > MaxReportedFlags
-            || report.Checked.Any(one => one.KeyUses.Length > MaxKeyUses || !ValidationRules.AreValid(one.Sources)))
-        {
+
+        bool hasValidId = report.Instance.Length is > 0 and <= Limits.LabelBytesMax;
+        if (!hasValidId || HasTooManyItems(report) || report.Checked.Any(IsInvalid))
             return Invalid("The report has a missing or overlong instance ID, or too many labels, checks or rollouts.");
-        }
-        IEnumerable<string> texts =
-            [report.Instance, report.Name, .. report.Labels, .. report.InvalidOptions, .. report.FeatureFlags, report.Flags?.LaterListSource ?? "",
-                .. report.Flags?.States.SelectMany(flag => new[] { flag.Id, flag.Source, flag.LaterSource }) ?? [],
-                .. report.Checked.SelectMany(one => one.Unhealthy.Prepend(one.Id)), .. report.Releases.SelectMany(one => new[] { one.Id, one.Key })];
-        return texts.Select(ResourceName.LabelProblem).FirstOrDefault(found => found is not null) is { } label
-            ? Invalid(label)
-            : report.Checked.Select(one => one.Problem + one.Skipped + one.Remaining).Concat(report.Releases.Select(one => one.Problem))
-                .Any(text => text.Length > ProblemCharactersMax)
-                ? Invalid($"A problem description is longer than {ProblemCharactersMax} characters.")
-                : null;
+        if (ShortTextsOf(report).Select(ResourceName.LabelProblem).FirstOrDefault(found => found is not null) is { } label)
+            return Invalid(label);
+        if (ProblemTextsOf(report).Any(text => text.Length > ProblemCharactersMax))
+            return Invalid($"A problem description is longer than {ProblemCharactersMax} characters.");
+
+        return null;
     }
+
+    private static bool HasTooManyItems(ReportInstance report) => report
+        is { Labels.Count: > ReportedLabelsMax }
+        or { Checked.Count: > ReportedChecksMax }
+        or { Releases.Count: > ReportedChecksMax }
+        or { InvalidOptions.Count: > ReportedChecksMax }
+        or { FeatureFlags.Count: > MaxReportedFlags }
+        or { Flags.States.Count: > MaxReportedFlags };
+
+    private static bool IsInvalid(CheckedDraft check) =>
+        check.Unhealthy.Count > ReportedChecksMax || check.KeyUses.Length > MaxKeyUses || !ValidationRules.AreValid(check.Sources);
+
+    /// <summary>Returns the names and IDs in a report, which must satisfy the rules for labels.</summary>
+    private static IEnumerable<string> ShortTextsOf(ReportInstance report) =>
+    [
+        report.Instance,
+        report.Name,
+        .. report.Labels,
+        .. report.InvalidOptions,
+        .. report.FeatureFlags,
+        report.Flags?.LaterListSource ?? "",
+        .. report.Flags?.States.SelectMany(flag => new[] { flag.Id, flag.Source, flag.LaterSource }) ?? [],
+        .. report.Checked.SelectMany(one => one.Unhealthy.Prepend(one.Id)),
+        .. report.Releases.SelectMany(one => new[] { one.Id, one.Key }),
+    ];
+
+    private static IEnumerable<string> ProblemTextsOf(ReportInstance report) =>
+        report.Checked.Select(one => one.Problem + one.Skipped + one.Remaining).Concat(report.Releases.Select(one => one.Problem));
 
     private static (ErrorCode, string)? CheckPlace(GrowGroup add)
     {

@@ -27,11 +27,14 @@ public static class GroupRules
 
     /// <summary>Validates a group number.</summary>
     /// <returns>The validation error, or <see langword="null"/> if the group exists.</returns>
-    public static (ErrorCode Code, string Message)? Check(int group, int groups) => group >= 0 && group < groups
-        ? null
-        : (ErrorCode.InvalidRequest, groups == 1
-            ? $"Group {group} does not exist. The cluster has only group 0."
-            : $"Group {group} does not exist. The cluster has groups 0 to {groups - 1}.");
+    public static (ErrorCode Code, string Message)? Check(int group, int groups)
+    {
+        if (group >= 0 && group < groups)
+            return null;
+
+        string existing = groups == 1 ? "only group 0" : $"groups 0 to {groups - 1}";
+        return (ErrorCode.InvalidRequest, $"Group {group} does not exist. The cluster has {existing}.");
+    }
 
     private static GroupRoute Alone(int? said) => new(0, Check(said ?? 0, 1));
 
@@ -39,6 +42,7 @@ public static class GroupRules
     {
         if (said is { } asked && Check(asked, groups) is { } problem)
             return new GroupRoute(0, problem);
+
         (int Group, string Text)? first = null;
         string? open = null;
         foreach (Named name in names)
@@ -66,6 +70,7 @@ public static class GroupRules
                 open = name.Text;
             }
         }
+
         return (first, said) switch
         {
             ({ } one, null) => new GroupRoute(one.Group, null),

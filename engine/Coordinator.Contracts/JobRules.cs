@@ -23,16 +23,29 @@ public static class JobRules
 
     private static readonly long RetryMaxUs = Limits.HoldMax.Ticks / TimeSpan.TicksPerMicrosecond;
 
-    internal static (ErrorCode, string)? Check(PutJob put) =>
-        put is { Schedule.Length: 0, Unregister: false, Report: null } ? Invalid("The schedule must not be empty.")
-        : ResourceName.LabelProblem(put.Schedule) is { } problem ? Invalid($"Invalid schedule: {problem}")
-        : CheckTime(put.NextDueUnixMs) ?? CheckTime(put.FirstDueUnixMs) ?? CheckTime(put.AsOfUnixMs) ?? CheckReport(put.Report) ?? CheckName(put.Name);
+    internal static (ErrorCode, string)? Check(PutJob put)
+    {
+        if (put is { Schedule.Length: 0, Unregister: false, Report: null })
+            return Invalid("The schedule must not be empty.");
+        if (ResourceName.LabelProblem(put.Schedule) is { } problem)
+            return Invalid($"Invalid schedule: {problem}");
 
-    internal static (ErrorCode, string)? Check(ChangeJob change) =>
-        change.Change == JobChange.None || !Enum.IsDefined(change.Change)
-            ? Invalid("The job change is missing or is not supported by this version.")
-            : change is { Change: JobChange.StopRun, Token: < 0 } ? Invalid($"{change.Token} is not a valid fencing token.")
-            : CheckDueTime(change) ?? CheckTime(change.AsOfUnixMs) ?? CheckName(change.Name);
+        return CheckTime(put.NextDueUnixMs)
+            ?? CheckTime(put.FirstDueUnixMs)
+            ?? CheckTime(put.AsOfUnixMs)
+            ?? CheckReport(put.Report)
+            ?? CheckName(put.Name);
+    }
+
+    internal static (ErrorCode, string)? Check(ChangeJob change)
+    {
+        if (change.Change == JobChange.None || !Enum.IsDefined(change.Change))
+            return Invalid("The job change is missing or is not supported by this version.");
+        if (change is { Change: JobChange.StopRun, Token: < 0 })
+            return Invalid($"{change.Token} is not a valid fencing token.");
+
+        return CheckDueTime(change) ?? CheckTime(change.AsOfUnixMs) ?? CheckName(change.Name);
+    }
 
     /// <summary>Returns the permission on the job's lock that a change requires.</summary>
     public static Permission PermissionFor(JobChange change) =>
@@ -53,15 +66,21 @@ public static class JobRules
     {
         if (acquire.Run is not { } run)
             return null;
+
         bool isTried = acquire is
         {
             Kind: HoldingKind.Lock, Shared: false, Upgrade: false, Reentrant: false, Kept: false, Also.Count: 0, AtLeastUs: 0, WaitUs: 0,
         };
-        return !isTried ? Invalid("A job run must acquire a single exclusive lock without waiting. The lock cannot be cached or reentrant.")
-            : acquire.Value.Length == 0 ? Invalid($"A lock that is acquired for a job run must have the value \"{RunValue}\".")
-            : run.ScheduleVersion <= 0 ? Invalid($"{run.ScheduleVersion} is not a valid schedule version.")
-            : run.DueUnixMs <= 0 ? Invalid("A job run must specify its due time.")
-            : CheckTime(run.DueUnixMs) ?? CheckTime(run.NextDueUnixMs) ?? CheckTime(run.AsOfUnixMs) ?? CheckReport(run.Report);
+        if (!isTried)
+            return Invalid("A job run must acquire a single exclusive lock without waiting. The lock cannot be cached or reentrant.");
+        if (acquire.Value.Length == 0)
+            return Invalid($"A lock that is acquired for a job run must have the value \"{RunValue}\".");
+        if (run.ScheduleVersion <= 0)
+            return Invalid($"{run.ScheduleVersion} is not a valid schedule version.");
+        if (run.DueUnixMs <= 0)
+            return Invalid("A job run must specify its due time.");
+
+        return CheckTime(run.DueUnixMs) ?? CheckTime(run.NextDueUnixMs) ?? CheckTime(run.AsOfUnixMs) ?? CheckReport(run.Report);
     }
 
     internal static (ErrorCode, string)? CheckResult(ReleaseLock release)

@@ -90,16 +90,19 @@ internal static class LockCommandRules
             return Invalid($"A session cannot acquire a resource of kind {kind}.");
         if (shared && kind != HoldingKind.Lock)
             return Invalid($"A resource of kind {kind} cannot be shared.");
-        bool isCounted = kind == HoldingKind.Semaphore;
-        if (isCounted ? permits < 1 || permits > limit || limit > Limits.PermitsMax : permits != 0 || limit != 0)
-        {
-            return (ErrorCode.InvalidPermits, isCounted
-                ? $"Cannot acquire {permits} of {limit} permits. The limit must be between 1 and {Limits.PermitsMax}, "
-                    + $"and the permit count must be between 1 and the limit."
-                : $"A resource of kind {kind} cannot have permits or a limit.");
-        }
 
-        return CheckName(name);
+        return CheckPermits(kind, permits, limit) ?? CheckName(name);
+    }
+
+    private static (ErrorCode, string)? CheckPermits(HoldingKind kind, int permits, int limit)
+    {
+        if (kind != HoldingKind.Semaphore)
+            return permits == 0 && limit == 0 ? null : (ErrorCode.InvalidPermits, $"A resource of kind {kind} cannot have permits or a limit.");
+        if (permits >= 1 && permits <= limit && limit <= Limits.PermitsMax)
+            return null;
+
+        return (ErrorCode.InvalidPermits, $"Cannot acquire {permits} of {limit} permits. The limit must be between 1 and {Limits.PermitsMax}, "
+            + "and the permit count must be between 1 and the limit.");
     }
 
     private static (ErrorCode, string)? CheckValue(AcquireLock acquire) =>

@@ -24,8 +24,10 @@ public static class MachineBoot
                 nint length = uuid.Length;
                 return ReadSystemValue("kern.bootsessionuuid", uuid, ref length, 0, 0) == 0 && uuid[0] != 0 ? uuid : null;
             }
+
             if (!OperatingSystem.IsWindows())
                 return File.ReadAllBytes("/proc/sys/kernel/random/boot_id");
+
             // A missing boot counter is harmless, because a reboot ends all processes and restarts the clock from zero.
             using RegistryKey root = RegistryKey.OpenBaseKey(RegistryHive.LocalMachine, RegistryView.Registry64);
             using RegistryKey? machine = root.OpenSubKey(@"SOFTWARE\Microsoft\Cryptography");

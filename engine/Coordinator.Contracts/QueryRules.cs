@@ -57,14 +57,20 @@ public static class QueryRules
     /// </summary>
     public static int PageItems(int limit) => limit == 0 ? Limits.PageItemsMax : Math.Min(limit, Limits.PageItemsMax);
 
-    private static (ErrorCode, string)? CheckAccess(CheckAccess check) =>
-        !Enum.IsDefined(check.Permission) || !Enum.IsDefined(check.Kind)
-            ? (ErrorCode.InvalidRequest, "The permission or resource kind is unknown.")
-            : check.Labels.Count > ClusterRules.ReportedLabelsMax ? (ErrorCode.InvalidRequest, "The query has too many labels.")
-            : ResourceName.PrefixProblem(check.Prefix) is { } problem ? (ErrorCode.InvalidName, problem) : null;
+    private static (ErrorCode, string)? CheckAccess(CheckAccess check)
+    {
+        if (!Enum.IsDefined(check.Permission) || !Enum.IsDefined(check.Kind))
+            return (ErrorCode.InvalidRequest, "The permission or resource kind is unknown.");
+        if (check.Labels.Count > ClusterRules.ReportedLabelsMax)
+            return (ErrorCode.InvalidRequest, "The query has too many labels.");
+
+        return ResourceName.PrefixProblem(check.Prefix) is { } problem ? (ErrorCode.InvalidName, problem) : null;
+    }
 
     private static (ErrorCode, string)? CheckHistory(ListConfigHistory list) =>
-        CheckPage(list.Prefix, list.BeforeKey, list.Limit) ?? CheckRevision(list.BeforeRevision) ?? CheckTimes(list.FromUnixMs, list.ToUnixMs)
+        CheckPage(list.Prefix, list.BeforeKey, list.Limit)
+        ?? CheckRevision(list.BeforeRevision)
+        ?? CheckTimes(list.FromUnixMs, list.ToUnixMs)
         ?? (list.IsKey ? CheckName(list.Prefix) : null);
 
     private static (ErrorCode, string)? CheckInspection(InspectSecrets inspect) =>
@@ -83,8 +89,11 @@ public static class QueryRules
         fromMs < 0 || toMs < 0 ? (ErrorCode.InvalidRequest, "Times must not be earlier than 1970.") : null;
 
     private static (ErrorCode, string)? CheckPastHoldings(ListPastHoldings list) =>
-        LockCommandRules.CheckKind(list.Kind) ?? CheckNumber(list.BeforeNumber) ?? CheckTimes(list.FromUnixMs, list.ToUnixMs)
-        ?? CheckPage(list.Prefix, "", list.Limit) ?? CheckNameOrPrefix(list.Name, list.Prefix);
+        LockCommandRules.CheckKind(list.Kind)
+        ?? CheckNumber(list.BeforeNumber)
+        ?? CheckTimes(list.FromUnixMs, list.ToUnixMs)
+        ?? CheckPage(list.Prefix, "", list.Limit)
+        ?? CheckNameOrPrefix(list.Name, list.Prefix);
 
     private static (ErrorCode, string)? CheckJobFailures(ListJobFailures list) =>
         CheckNumber(list.BeforeNumber) ?? CheckPage(list.Prefix, "", list.Limit) ?? CheckNameOrPrefix(list.Name, list.Prefix);
@@ -93,10 +102,14 @@ public static class QueryRules
         : prefix.Length > 0 ? (ErrorCode.InvalidRequest, "Specify either a name or a prefix, but not both.")
         : CheckName(name);
 
-    private static (ErrorCode, string)? CheckWait(GetWait wait) =>
-        wait.SessionId <= 0 || wait.RequestId < 0 || wait.EntryIndex < 0 || (wait.RequestId == 0) == (wait.EntryIndex == 0)
-            ? (ErrorCode.InvalidRequest, "A wait must be identified by its session ID and either its request ID or its log index.")
-            : null;
+    private static (ErrorCode, string)? CheckWait(GetWait wait)
+    {
+        bool hasOneIdentifier = wait is { RequestId: > 0, EntryIndex: 0 } or { RequestId: 0, EntryIndex: > 0 };
+        if (wait.SessionId > 0 && hasOneIdentifier)
+            return null;
+
+        return (ErrorCode.InvalidRequest, "A wait must be identified by its session ID and either its request ID or its log index.");
+    }
 
     private static (ErrorCode, string)? CheckForcedReleases(ListForcedReleases list) =>
         list.AfterNumber < 0 ? (ErrorCode.InvalidRequest, "The number of a forced release must not be negative.") : null;

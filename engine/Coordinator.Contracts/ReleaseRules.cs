@@ -10,10 +10,18 @@ public static class ReleaseRules
     /// Returns the maximum total number of comparisons and operations in a transaction. A step of a rollout compares
     /// and writes the rollout's record and each of its settings. A validated import has the same limit.
     /// </summary>
-    internal static int MaxOperationsOf(Command command) =>
-        command.Transaction is { Else.Count: 0, Then: [var first, ..] } transaction
-        && (command.ValidationBasis is not null || (first.Put is { } record && ReleaseNames.IsRelease(record.Key)))
-        && transaction.Then.All(operation => operation.Put is not null || operation.Delete is not null)
-            ? 2 * (ChangesMax + 1)
-            : Limits.TransactionOperationsMax;
+    internal static int MaxOperationsOf(Command command) => IsRolloutStepOrImport(command) ? 2 * (ChangesMax + 1) : Limits.TransactionOperationsMax;
+
+    private static bool IsRolloutStepOrImport(Command command)
+    {
+        if (command.Transaction is not { Else.Count: 0, Then: [var first, ..] } transaction)
+            return false;
+
+        bool isValidated = command.ValidationBasis is not null;
+        bool startsWithRolloutRecord = first.Put is { } record && ReleaseNames.IsRelease(record.Key);
+        if (!isValidated && !startsWithRolloutRecord)
+            return false;
+
+        return transaction.Then.All(operation => operation.Put is not null || operation.Delete is not null);
+    }
 }

@@ -33,6 +33,7 @@ public static class ReservationRules
     {
         if (nowUs > long.MaxValue - 2 * MaxIntervalUs)
             return long.MaxValue;
+
         long timeUs = nowUs;
         do
         {
@@ -40,6 +41,7 @@ public static class ReservationRules
             timeUs = (timeUs / intervalUs + 1) * intervalUs;
         }
         while (timeUs - sinceUs < DelayUs || timeUs % IntervalUs(timeUs - sinceUs) != 0);
+
         return timeUs;
     }
 

@@ -27,11 +27,15 @@ public static class WatchRules
         return problem is null ? null : (ErrorCode.InvalidName, problem);
     }
 
-    private static (ErrorCode, string)? CheckElection(ObserveElection election) =>
-        ResourceName.Problem(election.Name) is { } problem ? (ErrorCode.InvalidName, problem)
-        : election.Seen is { } seen && (seen.Token < 0 || seen.SessionId < 0)
-            ? Invalid("The fencing token and the session ID must not be negative.")
-        : null;
+    private static (ErrorCode, string)? CheckElection(ObserveElection election)
+    {
+        if (ResourceName.Problem(election.Name) is { } problem)
+            return (ErrorCode.InvalidName, problem);
+        if (election.Seen is { Token: < 0 } or { SessionId: < 0 })
+            return Invalid("The fencing token and the session ID must not be negative.");
+
+        return null;
+    }
 
     private static (ErrorCode, string)? CheckSession(ObserveSession session) =>
         session.SessionId <= 0 ? Invalid($"{session.SessionId} is not a valid session ID.")

@@ -72,12 +72,11 @@ public sealed class ReplicaMachine
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(loaded);
-        int level = loaded.Damage is null ? CoordinationState.PeekFeatureLevel(loaded.Snapshot.Data) : 0;
-        // Parsing verifies a supported snapshot. An unsupported level could also be the result of damage.
-        if (level > options.SupportedLevel)
-            level = CoordinationState.ReadFeatureLevel(loaded.Snapshot.Data);
+
+        int level = ReadStoredLevel(loaded, options.SupportedLevel);
         if (level > options.SupportedLevel || loaded.Damage is not null)
             loaded = loaded.WithBlankState();
+
         _replica = new ReplicaContext(options, loaded.Key, CoordinationState.ReadShared(loaded.Snapshot.Data, options.RecordPool), nowUs);
         _tickedUs = nowUs;
         var checks = new StateHashCheckTracker(options);
@@ -148,9 +147,18 @@ public sealed class ReplicaMachine
     /// of a group if no work is pending and nothing expires soon. The log time clock loses no time at that interval
     /// (safety rule 11). The value is always false without <see cref="ReplicaOptions.SinglePeerEpochCheckUs"/>.
     /// </summary>
-    public bool CanTickSlowly => IsSinglePeer && Service == ServiceState.Running && Raft.IsLeaderAtRest
-        && _replica.Writes.InFlight is null && _replica.Activation.Snapshots.IsIdle && _proposer.IsEmpty && _reads.IsEmpty && _ownership.IsIdle
-        && State.NextDueUs > _time.StampUs + _replica.Options.ElectionTimeoutUs;
+    public bool CanTickSlowly => IsRunningSingleLeader && HasNoWorkInProgress && !HasDeadlineSoon;
+
+    private bool IsRunningSingleLeader => IsSinglePeer && Service == ServiceState.Running && Raft.IsLeaderAtRest;
+
+    private bool HasNoWorkInProgress =>
+        _replica.Writes.InFlight is null
+        && _replica.Activation.Snapshots.IsIdle
+        && _proposer.IsEmpty
+        && _reads.IsEmpty
+        && _ownership.IsIdle;
+
+    private bool HasDeadlineSoon => State.NextDueUs <= _time.StampUs + _replica.Options.ElectionTimeoutUs;
 
     /// <summary>Whether Raft has a snapshot that the state has not loaded yet. Used by invariant checks.</summary>
     internal bool IsInstalling => _replica.Writes.Installing is not null;
@@ -208,18 +216,17 @@ public sealed class ReplicaMachine
     {
         if (!IsQuiesced)
             _time.Advance(_ownership.ConfirmedUs);
+
         DrainRaft();
-        if (Service == ServiceState.Comparing && _rollbackDetector.Compare() is { } waitsFor)
-            _service.Detail = waitsFor;
-        if (Service == ServiceState.Comparing && _rollbackDetector.ComparisonFailure is { } failure)
-            WentBack(failure);
-        _rollbackDetector.Record();
+        ContinueRollbackCheck();
+
         if (Service == ServiceState.Running && !IsQuiesced)
         {
             BeginRequests();
             Tick();
             DrainRaft();
         }
+
         // Applying entries may have taken the replica out of service.
         if (Service == ServiceState.Running)
         {
@@ -231,12 +238,8 @@ public sealed class ReplicaMachine
         {
             _proposer.Reject();
         }
-        _service.DropWorkIfTakenOut();
-        _reads.ServeBehind();
-        _watches.ServeChanged();
-        _commands.FailOverdue();
-        _reads.RejectOverdue();
-        _watches.EndTurn();
+
+        CompleteWaitingRequests();
         _memory.EndTurn();
         _quiescence.EndTurn(IsIdle() && _ownership.IsIdle);
         _quiescence.CallOthers();
@@ -261,7 +264,7 @@ public sealed class ReplicaMachine
         IsReplaced = _service.IsReplaced,
         IsQuiesced = IsQuiesced,
         IsCatchingUp = !IsLeader && _peers.LeadersCommitIndex - State.AppliedIndex > _replica.Options.PromotionLagMax,
-        PossibleLevel = !IsLeader ? 0 : State.FeatureLevel >= _replica.Options.SupportedLevel ? State.FeatureLevel : _levelUpgrader.LevelOfAll(),
+        PossibleLevel = GetPossibleLevel(),
     };
 
     /// <summary>
@@ -302,6 +305,7 @@ public sealed class ReplicaMachine
     {
         if (Service != ServiceState.Running)
             return;
+
         _quiescence.Wake();
         Raft.ReportSnapshot(peer, status);
     }
@@ -330,6 +334,7 @@ public sealed class ReplicaMachine
     {
         if (Service != ServiceState.Running || Raft.Leader != leader)
             return;
+
         _quiescence.Touch();
         Raft.ForgetLeader();
     }
@@ -342,6 +347,7 @@ public sealed class ReplicaMachine
     {
         if (Service != ServiceState.Running)
             return;
+
         _quiescence.Touch();
         _proposer.TransferLeadership(to);
     }
@@ -360,6 +366,7 @@ public sealed class ReplicaMachine
             _commands.Complete(ticket, new CommandResult());
             return;
         }
+
         _quiescence.Touch();
         _proposer.Add(ticket);
     }
@@ -425,19 +432,22 @@ public sealed class ReplicaMachine
     /// </summary>
     public void WriteEnded(long epoch, WriteOutcome outcome)
     {
-        if (Service != ServiceState.Running || epoch != _replica.Stored.Epoch)
+        if (!IsRunningAt(epoch))
             return;
+
         if (outcome != WriteOutcome.Committed)
         {
             OnStorageUnavailable(keepsLog: false);
             _service.Suspend($"A database write was not confirmed ({outcome}).");
             return;
         }
+
         _ownership.WriteConfirmed();
         if (_replica.Writes.IsSwitching)
             _snapshots.RetainEntriesForFollowers();
         if (_outgoing.WriteCommitted() is { } switched)
             _applier.Installed(switched);
+
         _snapshots.DropOutgrownTail();
         _outgoing.Release();
     }
@@ -456,22 +466,15 @@ public sealed class ReplicaMachine
         long own = _replica.Stored.Epoch;
         if (Service is not (ServiceState.Running or ServiceState.Comparing) || asked != own)
             return;
+
         if (stored == own && _ownership.ExpectedEpoch == own)
-        {
             _ownership.ReadConfirmed();
-        }
         else if (stored > own)
-        {
             Replaced(stored.Value);
-        }
         else if (stored is null)
-        {
             Halt(ServiceState.Quarantined, "The store is missing from the database, and its ID cannot be used again.");
-        }
         else
-        {
             WentBack($"The database was rolled back: it stores activation {stored}, but activation {_ownership.ExpectedEpoch} is known to exist.");
-        }
     }
 
     /// <summary>Stops the replica, because the activation with the given epoch has taken over its peer.</summary>
@@ -483,7 +486,8 @@ public sealed class ReplicaMachine
     /// </summary>
     internal void EpochReadOnOtherServer(long asked, long? stored)
     {
-        if (Service != ServiceState.Running || asked != _replica.Stored.Epoch || stored != asked)
+        bool wouldConfirmEpoch = IsRunningAt(asked) && stored == asked;
+        if (!wouldConfirmEpoch)
         {
             EpochRead(asked, stored);
             return;
@@ -502,6 +506,7 @@ public sealed class ReplicaMachine
     {
         if (asked != _replica.Stored.Epoch)
             return;
+
         _ownership.ReadFailed();
         OnStorageUnavailable(keepsLog: true);
     }
@@ -523,8 +528,9 @@ public sealed class ReplicaMachine
     /// <summary>Reports the outcome of writing a snapshot's chunks, which the host might have compressed.</summary>
     internal void SnapshotStored(long epoch, long id, SnapshotSize? size)
     {
-        if (Service != ServiceState.Running || epoch != _replica.Stored.Epoch)
+        if (!IsRunningAt(epoch))
             return;
+
         SnapshotPlanner planner = _replica.Activation.Snapshots;
         if (size is not { } written)
             planner.Failed(id);
@@ -544,11 +550,14 @@ public sealed class ReplicaMachine
         ArgumentNullException.ThrowIfNull(loaded);
         if (Service != ServiceState.Suspended)
             return;
+
         // This call also verifies the checksum of a snapshot that is not parsed.
         if (_applier.StopsAt(loaded.Snapshot.Data))
             return;
+
         if (loaded.Snapshot.Pointer.Index > State.AppliedIndex)
             _applier.Replace(CoordinationState.ReadShared(loaded.Snapshot.Data, _replica.Options.RecordPool));
+
         _rollbackDetector.ObservedPositions.StoreAgain(_replica.NowUs);
         Activate(loaded);
         _isTimelineUnverified = false;
@@ -564,6 +573,7 @@ public sealed class ReplicaMachine
     {
         if (Service != ServiceState.Running)
             return;
+
         _isTimelineUnverified = true;
         _service.Detail = TimelineVerification.PendingDetail;
     }
@@ -571,8 +581,9 @@ public sealed class ReplicaMachine
     /// <summary>Ends the restriction of the activation with the given epoch.</summary>
     internal void TimelineVerified(long epoch)
     {
-        if (Service != ServiceState.Running || epoch != _replica.Stored.Epoch)
+        if (!IsRunningAt(epoch))
             return;
+
         _isTimelineUnverified = false;
         _quiescence.Touch();
         _service.Run();
@@ -587,6 +598,7 @@ public sealed class ReplicaMachine
         _rollbackDetector.Recorded(mark);
         if (Service != ServiceState.Comparing || mark.Epoch != _replica.Stored.Epoch)
             return;
+
         _service.Run();
         if (_elections.IsDeferred)
             Campaign();
@@ -623,6 +635,50 @@ public sealed class ReplicaMachine
         return _replica.Effects;
     }
 
+    /// <summary>Returns the feature level of the stored snapshot, or 0 if the storage is damaged.</summary>
+    private static int ReadStoredLevel(LoadedPeer loaded, int supportedLevel)
+    {
+        int level = loaded.Damage is null ? CoordinationState.PeekFeatureLevel(loaded.Snapshot.Data) : 0;
+
+        // Parsing verifies a supported snapshot. An unsupported level could also be the result of damage.
+        return level > supportedLevel ? CoordinationState.ReadFeatureLevel(loaded.Snapshot.Data) : level;
+    }
+
+    /// <summary>Returns whether the replica is in service, and the epoch belongs to its current activation.</summary>
+    private bool IsRunningAt(long epoch) => Service == ServiceState.Running && epoch == _replica.Stored.Epoch;
+
+    /// <summary>Returns the feature level to which this leader could raise the group, or 0 on other peers.</summary>
+    private int GetPossibleLevel()
+    {
+        if (!IsLeader)
+            return 0;
+
+        return State.FeatureLevel >= _replica.Options.SupportedLevel ? State.FeatureLevel : _levelUpgrader.LevelOfAll();
+    }
+
+    /// <summary>Advances the rollback check, and requests any durability marker write (safety rule 4).</summary>
+    private void ContinueRollbackCheck()
+    {
+        if (Service == ServiceState.Comparing && _rollbackDetector.Compare() is { } waitsFor)
+            _service.Detail = waitsFor;
+        if (Service == ServiceState.Comparing && _rollbackDetector.ComparisonFailure is { } failure)
+            WentBack(failure);
+
+        _rollbackDetector.Record();
+    }
+
+    /// <summary>Serves the requests that this turn has unblocked, and fails those that cannot wait longer.</summary>
+    private void CompleteWaitingRequests()
+    {
+        _service.DropWorkIfTakenOut();
+        _reads.ServeBehind();
+        _watches.ServeChanged();
+
+        _commands.FailOverdue();
+        _reads.RejectOverdue();
+        _watches.EndTurn();
+    }
+
     private void OnStorageUnavailable(bool keepsLog)
     {
         if (IsSinglePeer)
@@ -634,6 +690,7 @@ public sealed class ReplicaMachine
         _rollbackDetector.Begin(evidence);
         if (Service != ServiceState.Running)
             return;
+
         Halt(ServiceState.Comparing, "The instance has not yet verified that its database is current.");
         if (evidence.VerdictOn(_replica.Stored) is { } verdict)
             WentBack(verdict);
@@ -654,8 +711,11 @@ public sealed class ReplicaMachine
 
     // Both a quorum and the database must have responded recently. A stalled database cannot confirm this activation's
     // epoch, so neither reads nor writes could complete.
-    private bool HasRecentResponses => _replica.NowUs - Math.Max(_peers.QuorumContactUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
-        && _replica.NowUs - _ownership.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs + _ownership.ExtraIntervalUs;
+    private bool HasRecentResponses => HasRecentQuorumContact && HasRecentEpochCheck;
+
+    private bool HasRecentQuorumContact => _replica.NowUs - Math.Max(_peers.QuorumContactUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs;
+
+    private bool HasRecentEpochCheck => _replica.NowUs - _ownership.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs + _ownership.ExtraIntervalUs;
 
     private bool IsSinglePeer => _ownership.ExtraIntervalUs > 0;
 
@@ -677,12 +737,15 @@ public sealed class ReplicaMachine
         long elapsed = _replica.NowUs - _tickedUs;
         if (elapsed < _replica.Options.TickUs)
             return;
+
         // After a process pause, tick only once instead of catching up on all missed ticks. The messages that were
         // queued during the pause have just been processed, so there is no reason to start an election.
         _tickedUs = elapsed > 2 * _replica.Options.TickUs ? _replica.NowUs : _tickedUs + _replica.Options.TickUs;
+
         // A single peer may tick slowly, so its tick is late only if the log time clock has lost time.
         if (!IsSinglePeer || elapsed > _replica.Options.ElectionTimeoutUs)
             _warnings.Tick(elapsed);
+
         // Check for stalled storage before the Raft tick. Choosing a new leader requires knowing which peers responded
         // recently, and the tick may reset that information.
         _transfer.WatchStorage(elapsed);
@@ -699,6 +762,7 @@ public sealed class ReplicaMachine
         _ownership.Resume();
         if (!Raft.IsLeader)
             return;
+
         _time.Resume();
         _warnings.Reset();
     }
@@ -709,9 +773,12 @@ public sealed class ReplicaMachine
     private bool IsIdle() => Service == ServiceState.Running && State.NextDueUs == long.MaxValue
         && IsLogSettled() && HasNoPendingRequests() && _rollbackDetector.IsIdle;
 
-    private bool IsLogSettled() => Raft.CommitIndex == Raft.LastIndex && Raft.AppliedIndex == Raft.LastIndex
-        && State.AppliedIndex == Raft.LastIndex && !Raft.HasReady
-        && _replica.Writes.IsIdle && _replica.Writes.StoredCommitIndex == Raft.CommitIndex && _replica.Activation.Snapshots.IsIdle;
+    private bool IsLogSettled() => IsWholeLogApplied() && !Raft.HasReady && IsEverythingStored();
+
+    private bool IsWholeLogApplied() => Raft.CommitIndex == Raft.LastIndex && Raft.AppliedIndex == Raft.LastIndex && State.AppliedIndex == Raft.LastIndex;
+
+    private bool IsEverythingStored() =>
+        _replica.Writes.IsIdle && _replica.Writes.StoredCommitIndex == Raft.CommitIndex && _replica.Activation.Snapshots.IsIdle;
 
     private bool HasNoPendingRequests() => _proposer.IsEmpty && _commands.IsEmpty && _reads.IsEmpty && _watches.OpenCount == 0;
 
@@ -724,6 +791,7 @@ public sealed class ReplicaMachine
             _stall.WriteBegins();
             _replica.Effects.Persist = write;
         }
+
         _ownership.BeginRead();
     }
 
@@ -744,8 +812,10 @@ public sealed class ReplicaMachine
                 else
                     _reads.QuorumConfirmed(read);
             }
+
             foreach (Message message in ready.Messages)
                 Dispatch(message);
+
             _outgoing.EndReady();
         }
     }

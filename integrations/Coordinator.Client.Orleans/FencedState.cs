@@ -59,8 +59,14 @@ public sealed class FencedState<T> : IFencedState
 
     void IFencedState.Assign(object? value) => Value = value is null ? default : (T)value;
 
-    private static object? Create(Type type) => type == typeof(string) ? ""
-        : type.IsArray ? Array.CreateInstanceFromArrayType(type, new int[type.GetArrayRank()])
-        : type.IsValueType || type.GetConstructor(Type.EmptyTypes) is not null ? Activator.CreateInstance(type)
-        : RuntimeHelpers.GetUninitializedObject(type);
+    private static object? Create(Type type)
+    {
+        if (type == typeof(string))
+            return "";
+        if (type.IsArray)
+            return Array.CreateInstanceFromArrayType(type, new int[type.GetArrayRank()]);
+
+        bool hasDefaultConstructor = type.IsValueType || type.GetConstructor(Type.EmptyTypes) is not null;
+        return hasDefaultConstructor ? Activator.CreateInstance(type) : RuntimeHelpers.GetUninitializedObject(type);
+    }
 }

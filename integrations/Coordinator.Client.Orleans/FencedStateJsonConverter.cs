@@ -26,6 +26,7 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
             JsonElement stored = JsonElement.ParseValue(ref reader);
             if (!IsFenced(stored, options))
                 return new() { Value = stored.Deserialize<T>(options) };
+
             FencedState<T> state = new() { Value = default };
             foreach (JsonProperty property in stored.EnumerateObject())
             {
@@ -34,6 +35,7 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
                 else if (IsNamed(property.Name, "Value"))
                     state.Value = property.Value.Deserialize<T>(options);
             }
+
             ((IFencedState)state).IsAmbiguous = state.Token != 0 && ((IFencedState)state).HasDefaultValue && FitsUnfenced(stored, options);
             return state;
         }
@@ -46,6 +48,7 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
             JsonSerializer.Serialize(writer, value.Value, options);
             if (value.NeedsJsonMarker && HasProperty(options.GetTypeInfo(typeof(T)), "Token"))
                 writer.WriteBoolean(IFencedState.JsonMarker, true);
+
             writer.WriteEndObject();
         }
 
@@ -62,10 +65,15 @@ internal sealed class FencedStateJsonConverter : JsonConverterFactory
                 return false;
             if (!FitsUnfenced(stored, options))
                 return true;
-            // The properties fit both kinds. A grain that calls WriteStateAsync directly stores the token 0.
-            return Array.Find(names, name => IsNamed(name, "Token")) is { } token
-                && long.TryParse(stored.GetProperty(token).ToString(), CultureInfo.InvariantCulture, out long number)
-                && (IFencedState.CanBeToken(number) || (number == 0 && names.Length == 2));
+
+            // The properties fit both kinds, so the value of the token decides.
+            if (Array.Find(names, name => IsNamed(name, "Token")) is not { } token)
+                return false;
+            if (!long.TryParse(stored.GetProperty(token).ToString(), CultureInfo.InvariantCulture, out long number))
+                return false;
+
+            // A grain that calls WriteStateAsync directly stores the token 0.
+            return IFencedState.CanBeToken(number) || (number == 0 && names.Length == 2);
         }
     }
 }

@@ -60,15 +60,21 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
             return IsNamed(first, "Value") && !HasProperty(own, "Value");
         if (!FitsToken(own))
             return true;
+
         replay.ReadAhead();
         if (replay.LastValue is double or DateTime)
             throw IFencedState.Unreadable(own.UnderlyingType, "converting its property \"Token\" could lose precision");
         if (replay.LastValue is not long token)
             return false;
-        // A null value can be omitted, and a grain that calls WriteStateAsync directly stores the token 0.
-        return replay.ReadAhead() is { } second
-            ? IsNamed(second, IFencedState.JsonMarker) || (IsNamed(second, "Value") && (token == 0 || IFencedState.CanBeToken(token)))
-            : IFencedState.CanBeToken(token);
+
+        // A null value can be omitted.
+        if (replay.ReadAhead() is not { } second)
+            return IFencedState.CanBeToken(token);
+        if (IsNamed(second, IFencedState.JsonMarker))
+            return true;
+
+        // A grain that calls WriteStateAsync directly stores the token 0.
+        return IsNamed(second, "Value") && (token == 0 || IFencedState.CanBeToken(token));
     }
 
     /// <summary>Returns the tokens that were read ahead, and then continues with the underlying reader.</summary>
@@ -97,6 +103,7 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
         {
             if (_ahead.Count == 0)
                 return Follow(inner.Read());
+
             SetToken(_ahead[0].Type, _ahead[0].Value);
             _ahead.RemoveAt(0);
             HasMarker |= IsAtMarker();
@@ -115,13 +122,23 @@ internal sealed class FencedStateNewtonsoftConverter : JsonConverter
 
         private bool IsAtMarker() => Depth == 1 && TokenType == JsonToken.PropertyName && IsNamed(Value as string, IFencedState.JsonMarker);
 
+        /// <summary>Returns the current property's name if a fenced state cannot have that property.</summary>
+        private string? FindForeignProperty()
+        {
+            if (Depth != 1 || TokenType != JsonToken.PropertyName || Value is not string key)
+                return null;
+
+            return IsNamed(key, "Token") || IsNamed(key, "Value") ? null : key;
+        }
+
         private TResult Follow<TResult>(TResult result)
         {
             SetToken(inner.TokenType, inner.Value);
             if (IsAtMarker())
                 HasMarker = true;
-            else if (IsFenced && Depth == 1 && TokenType == JsonToken.PropertyName && Value is string key && !IsNamed(key, "Token") && !IsNamed(key, "Value"))
+            else if (IsFenced && FindForeignProperty() is { } key)
                 throw IFencedState.Unreadable(valueType, $"it has the property \"{key}\" next to a token or value");
+
             return result;
         }
     }

@@ -68,10 +68,13 @@ internal static class GlobalOptions
             return null;
         if (DatabaseOption.ConnectionStringOf(parsed) is not { } connectionString)
             return parsed.GetValue(KeyFile) is null ? null : throw new ArgumentException("--key-file requires --database. A server uses its own keys.");
+
         string command = parsed.CommandResult.Command.Name;
+
         // A snapshot is read directly from the tables.
         if (command == "save")
             return null;
+
         bool isConfig = parsed.CommandResult.Parent is CommandResult { Command.Name: "config" or FlagCommands.Name };
         CoordctlOfflineSecretPolicy secrets =
             new(ReadKeys(parsed), CopiesCiphertext: command is "ls" or "history" or "diff" or "rollback" or "retention" or "drop")
@@ -81,22 +84,33 @@ internal static class GlobalOptions
         CoordctlDatabaseConnection database = await CoordctlDatabaseConnection.OpenAsync(
             connectionString, secrets, isConfig ? warning => Console.Error.WriteLine($"coordctl: {warning}") : _ => { },
             outlastsOutage: command == JobRunCommand.Run, cancelled);
-        // Only settings can precede the application's first start. Otherwise, the database is probably the wrong one.
-        // A lock that this process granted to itself would be lost as soon as an instance starts.
-        string? problem = !isConfig && database.IsEmpty ? DatabaseOption.NoCluster
-            : database.IsOffline && CommandLineApplication.RunsProgram(parsed) ? "No application instance responded. This command requires a running instance."
-            : null;
-        if (problem is not null)
+        if (FindProblem(database, parsed, isConfig) is { } problem)
         {
             await database.DisposeAsync();
             throw new ArgumentException(problem);
         }
+
         if (!isConfig && database.IsOffline)
             await Console.Error.WriteLineAsync("coordctl: No application instance responded, so this command uses the stored state.");
         if (database.HasUnresponsiveSilos)
             await Console.Error.WriteLineAsync("coordctl: The application's instances are running but did not respond. A change interrupts them briefly.");
+
         Databases.Add(parsed, database);
         return database;
+    }
+
+    /// <summary>Returns why the command cannot use the database in its current state, or null.</summary>
+    private static string? FindProblem(CoordctlDatabaseConnection database, ParseResult parsed, bool isConfig)
+    {
+        // Only settings can precede the application's first start. Otherwise, the database is probably the wrong one.
+        if (!isConfig && database.IsEmpty)
+            return DatabaseOption.NoCluster;
+
+        // A lock that this process granted to itself would be lost as soon as an instance starts.
+        if (database.IsOffline && CommandLineApplication.RunsProgram(parsed))
+            return "No application instance responded. This command requires a running instance.";
+
+        return null;
     }
 
     /// <summary>Returns whether the command uses --database while no application instance runs.</summary>

@@ -25,11 +25,14 @@ internal sealed class UnfencedWriteObserver : IObserver<DiagnosticListener>, IOb
     public void OnNext(KeyValuePair<string, object?> value)
     {
         // An observer also receives the events that other observers have enabled.
-        if (IsObserved(value.Key) && value.Value is CommandEventData { Context: { } context, CommandSource: not CommandSource.Migrations } command
-            && FenceScope.FindUnfencedWriteHandler(context) is { } handler && FenceExtensions.FindProblem(context) is not null && IsWrite(command))
-        {
+        if (!IsObserved(value.Key) || value.Value is not CommandEventData { Context: { } context, CommandSource: not CommandSource.Migrations } command)
+            return;
+        if (FenceScope.FindUnfencedWriteHandler(context) is not { } handler)
+            return;
+
+        bool isUnfenced = FenceExtensions.FindProblem(context) is not null;
+        if (isUnfenced && IsWrite(command))
             handler(context);
-        }
     }
 
     public void OnCompleted()
@@ -40,10 +43,16 @@ internal sealed class UnfencedWriteObserver : IObserver<DiagnosticListener>, IOb
     {
     }
 
-    // A function is assumed to write if its statement is executed instead of queried.
-    private static bool IsWrite(CommandEventData command) => command.CommandSource == CommandSource.SaveChanges
-        || (SqlCommandTraits.Of(command.Command.CommandText) is var effects
-            && (effects.Writes || (effects.Routines.Count > 0 && command.CommandSource == CommandSource.ExecuteSqlRaw)));
+    private static bool IsWrite(CommandEventData command)
+    {
+        if (command.CommandSource == CommandSource.SaveChanges)
+            return true;
+
+        // A function is assumed to write if its statement is executed instead of queried.
+        SqlCommandTraits traits = SqlCommandTraits.Of(command.Command.CommandText);
+        bool executesRoutine = traits.Routines.Count > 0 && command.CommandSource == CommandSource.ExecuteSqlRaw;
+        return traits.Writes || executesRoutine;
+    }
 
     private static bool IsObserved(string eventName) => eventName == RelationalEventId.CommandExecuting.Name;
 }

@@ -50,11 +50,15 @@ internal sealed class ReportedClusterInfo(int groups)
 
     /// <summary>Checks whether a server's group count is valid and matches this client's cluster.</summary>
     /// <returns>A description of the mismatch, or <see langword="null"/> if there is none.</returns>
-    public string? FindProblem(Welcome welcome) =>
-        welcome.Groups is < 1 or > Limits.GroupsMax ? $"The server reported an invalid group count of {welcome.Groups}."
-        : Groups != 0 && welcome.Groups != Groups
-            ? $"The server belongs to a different cluster, which has {welcome.Groups} groups instead of {Groups}."
-        : null;
+    public string? FindProblem(Welcome welcome)
+    {
+        if (welcome.Groups is < 1 or > Limits.GroupsMax)
+            return $"The server reported an invalid group count of {welcome.Groups}.";
+        if (Groups != 0 && welcome.Groups != Groups)
+            return $"The server belongs to a different cluster, which has {welcome.Groups} groups instead of {Groups}.";
+
+        return null;
+    }
 
     public bool IsAnother(string id) => id.Length > 0 && Id.Length > 0 && id != Id;
 
@@ -64,13 +68,16 @@ internal sealed class ReportedClusterInfo(int groups)
     {
         if (id.Length == 0 || id == Id)
             return null;
+
         string former = Id;
         Id = id;
         if (former.Length == 0)
             return null;
+
         // Reset the highest log index seen. Otherwise, a new cluster with lower log indexes would appear rolled back
         // for the rest of this client's lifetime.
-        (SeenIndex, IndexBeforeJump) = (0, 0);
+        SeenIndex = 0;
+        IndexBeforeJump = 0;
         return former;
     }
 
@@ -80,6 +87,7 @@ internal sealed class ReportedClusterInfo(int groups)
     {
         if (Groups != 0)
             return false;
+
         Groups = groups;
         return true;
     }

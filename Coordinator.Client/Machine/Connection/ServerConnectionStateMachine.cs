@@ -92,10 +92,19 @@ internal sealed class ServerConnectionStateMachine(
     /// takes precedence over a later connection failure, because it is more informative. A server in the same process
     /// can report the root cause.
     /// </summary>
-    public string Problem => options.LocalServer?.Problem is { } cause ? cause
-        : IsRejectionRecent ? _rejection!.Value.Text
-        : _problem.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? Attribute("The server has not responded yet.")
-        : _problem;
+    public string Problem
+    {
+        get
+        {
+            if (options.LocalServer?.Problem is { } cause)
+                return cause;
+            if (IsRejectionRecent)
+                return _rejection!.Value.Text;
+
+            bool awaitsFirstResponse = _problem.Length == 0 && _phase is Phase.Connecting or Phase.Greeting;
+            return awaitsFirstResponse ? Attribute("The server has not responded yet.") : _problem;
+        }
+    }
 
     /// <summary>Whether waiting cannot resolve the problem, such as an untrusted certificate on every server.</summary>
     public bool IsProblemPermanent => options.LocalServer?.IsProblemPermanent ?? _permanentFailures >= options.Endpoints.Count;

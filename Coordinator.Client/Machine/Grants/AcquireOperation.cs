@@ -164,12 +164,17 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     {
         get
         {
-            TimeSpan due = !IsInLocalQueue ? base.NextDue : IsTrying ? Deadline : WaitEnd;
-            if (Caller is not null)
-                due = ClientStateMachineClock.Earlier(due, ClientStateMachineClock.Earlier(IsLongAt, YieldAt));
-            return !IsInLocalQueue && Caller is not null && Cancel is null && CancelAt < due ? CancelAt : due;
+            TimeSpan due = IsInLocalQueue ? LocalQueueDeadline : base.NextDue;
+            if (Caller is null)
+                return due;
+
+            due = ClientStateMachineClock.Earlier(due, ClientStateMachineClock.Earlier(IsLongAt, YieldAt));
+            bool canBeCanceled = !IsInLocalQueue && Cancel is null;
+            return canBeCanceled && CancelAt < due ? CancelAt : due;
         }
     }
+
+    private TimeSpan LocalQueueDeadline => IsTrying ? Deadline : WaitEnd;
 
     /// <summary>
     /// Returns a grant of the requested lock that this client already holds and that satisfies
@@ -180,12 +185,22 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
 
     public override Command CreateCommand(TimeSpan now)
     {
-        TimeSpan remaining = WaitEnd - now;
-        // If the wait time has already elapsed, the request is still sent as a single attempt without waiting.
-        long waitMicroseconds = IsProbe ? 0 : !IsBounded ? -1 : IsTry || remaining <= TimeSpan.Zero ? 0 : Microseconds(remaining);
-        AcquireLock acquire = Request.ToAcquireLock(waitMicroseconds, Upgrades is not null);
+        AcquireLock acquire = Request.ToAcquireLock(GetWaitMicroseconds(now), Upgrades is not null);
         acquire.UpgradedRequestId = Upgrades?.RequestId ?? 0;
         return new Command { AcquireLock = acquire };
+    }
+
+    /// <summary>Returns how long the request waits at the server: 0 for one attempt, or -1 for no limit.</summary>
+    private long GetWaitMicroseconds(TimeSpan now)
+    {
+        if (IsProbe)
+            return 0;
+        if (!IsBounded)
+            return -1;
+
+        // If the wait time has already elapsed, the request is still sent as a single attempt without waiting.
+        TimeSpan remaining = WaitEnd - now;
+        return IsTry || remaining <= TimeSpan.Zero ? 0 : Microseconds(remaining);
     }
 
     // Round up, so that a wait of less than a microsecond does not become zero, which means no waiting.

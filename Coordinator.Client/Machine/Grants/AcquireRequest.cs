@@ -99,9 +99,15 @@ internal sealed record AcquireRequest
     /// Returns whether this request and <paramref name="other"/> can share the lock while their session holds it only
     /// once. Sharing must be possible regardless of which request reaches the server first.
     /// </summary>
-    public bool CanShareWith(AcquireRequest other) =>
-        this is { Names.Count: 1, IsUpgradeable: false } && other is { Names.Count: 1, IsUpgradeable: false }
-        && IsShared == other.IsShared && (IsShared || (IsReentrant && other.IsReentrant));
+    public bool CanShareWith(AcquireRequest other)
+    {
+        if (this is not { Names.Count: 1, IsUpgradeable: false } || other is not { Names.Count: 1, IsUpgradeable: false })
+            return false;
+        if (IsShared != other.IsShared)
+            return false;
+
+        return IsShared || (IsReentrant && other.IsReentrant);
+    }
 
     /// <summary>
     /// Returns whether <paramref name="other"/> can reuse the cached lock that this request acquired. The labels of

@@ -257,12 +257,15 @@ internal sealed partial class GrantManager
             OnGranted(acquire, result);
             return;
         }
+
         if (result.Error == ErrorCode.RequestIdStale && acquire.IsDetached)
         {
             if (acquire.Cancel is null)
                 BeginCancel(acquire, releaseIfGranted: acquire.Caller is null);
+
             return;
         }
+
         // The leader rejected this retry without writing it to the Raft log. Either the leader runs an older version,
         // or it has not applied the feature level upgrade yet. Cancel the request, because an earlier attempt might
         // still be queued or might have been granted.
@@ -272,49 +275,69 @@ internal sealed partial class GrantManager
             Withdraw(acquire);
             return;
         }
+
         if (acquire.Cancel is null && CanWait(acquire) && IsOverLimit(acquire, result))
         {
             WaitForCapacity(acquire, result.Error);
             return;
         }
+
         bool isEnd = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired || IsOverLimit(acquire, result);
         if (acquire.IsProbe && CanWait(acquire) && (isEnd || result.Error == ErrorCode.GrantsHeldBack))
         {
             ResolveAndRequeue(acquire);
             return;
         }
+
         bool isRepeatable = result.Outcome == Outcome.Cancelled
             || (result.Error == ErrorCode.LockAlreadyHeld && acquire.Upgrades is null);
-        // A canceled attempt does not show whether the lock is free, so the caller needs another attempt.
-        bool needsAttempt = acquire.Cancel is null
-            ? result.Outcome == Outcome.Cancelled && !CanWait(acquire)
-            : isRepeatable || (isEnd && CanWait(acquire));
-        if (needsAttempt)
+        if (NeedsAnotherAttempt(acquire, result, isEnd, isRepeatable))
         {
             ResolveAndRequeue(acquire);
             return;
         }
-        // Send a new acquire request if wait time remains and a retry can succeed. A retry can succeed in two cases:
-        // the request was canceled but not by this client, or the request reached the cluster before this client's own
-        // release of the lock did.
-        bool shouldReacquire = !isEnd && isRepeatable && acquire is { Caller: not null, Cancel: null }
-            && (CanWait(acquire) || MetAnotherTry(acquire, result));
-        if (shouldReacquire || MakeRoomFor(acquire, result))
+
+        // A retry can succeed in two cases: the request was canceled but not by this client, or the request reached the
+        // cluster before this client's own release of the lock did.
+        bool canRetrySucceed = isRepeatable && !isEnd;
+        if ((canRetrySucceed && ShouldReacquire(acquire, result)) || MakeRoomFor(acquire, result))
         {
             Reacquire(acquire);
             return;
         }
+
         if (result.Error == ErrorCode.TooManyHoldings && acquire is { Caller: not null, Cancel: null, Upgrades: null } && !options.IsSingleSession)
         {
             LeaveFullSession(acquire);
             return;
         }
+
         if (result.Error == ErrorCode.LockNotHeld && acquire.Upgrades is { Node: not null } gone)
             LoseRevoked(gone);
+
         callers.Complete(acquire, isEnd || isRepeatable
             ? new CallResult.NotAcquired()
             : new CallResult.Rejected(result.Error, response.Message, result.Quota));
         Resolve(acquire);
+    }
+
+    /// <summary>Returns whether a canceled attempt has left it unknown whether the lock is free.</summary>
+    private bool NeedsAnotherAttempt(AcquireOperation acquire, CommandResult result, bool isEnd, bool isRepeatable)
+    {
+        bool isCanceledByThisClient = acquire.Cancel is not null;
+        if (isCanceledByThisClient)
+            return isRepeatable || (isEnd && CanWait(acquire));
+
+        return result.Outcome == Outcome.Cancelled && !CanWait(acquire);
+    }
+
+    /// <summary>Returns whether the caller still wants the lock, and has time for a new acquire request.</summary>
+    private bool ShouldReacquire(AcquireOperation acquire, CommandResult result)
+    {
+        if (acquire is not { Caller: not null, Cancel: null })
+            return false;
+
+        return CanWait(acquire) || MetAnotherTry(acquire, result);
     }
 
     public void Reacquire(AcquireOperation acquire)

@@ -47,11 +47,13 @@ internal sealed partial class GrantManager
     public void OnCancelResponse(CancelOperation cancel, CommandResult result)
     {
         AcquireOperation acquire = cancel.Acquire;
+
         // If the cancellation undid an upgrade that was already granted, the read lock keeps the upgrade's fencing
         // token. No other session held the lock at that point, so this token is also the token floor (the lowest token
         // still held).
         if (result is { Outcome: Outcome.Cancelled, Token: not 0 } && acquire.Upgrades is { } shared)
             shared.Grant = new FencingTokenAndFloors(result.Token, [result.Token]);
+
         bool hasOutcome = result.Error == ErrorCode.Ok && result.Outcome != Outcome.None;
         bool isGrant = hasOutcome && result.Outcome == Outcome.Granted && !cancel.ReleaseIfGranted;
         if (acquire.IsResolved)
@@ -62,6 +64,7 @@ internal sealed partial class GrantManager
             EndUnclaimed(cancel, isFound: hasOutcome || (acquire.IsDetached && result.Error == ErrorCode.NotWaiting));
             return;
         }
+
         bool isOver = hasOutcome || (acquire.IsDetached && result.Error == ErrorCode.NotWaiting);
         if (!isOver)
         {
@@ -70,9 +73,11 @@ internal sealed partial class GrantManager
             // Therefore, resend the acquire request first, and then cancel it.
             if (!acquire.IsOnWire && result.Error is ErrorCode.Ok or ErrorCode.NotWaiting)
                 open.Send(acquire);
+
             open.Reissue(cancel);
             return;
         }
+
         if (isGrant)
         {
             OnGranted(acquire, result);
@@ -85,6 +90,7 @@ internal sealed partial class GrantManager
             acquire.Cancel = null;
             if (!acquire.IsOnWire)
                 Reacquire(acquire);
+
             return;
         }
         else
@@ -92,6 +98,7 @@ internal sealed partial class GrantManager
             // A cancellation proves no conflict, because it can reach the log before the acquire request does.
             ResolveAndRequeue(acquire);
         }
+
         open.Close(cancel);
         FinishCancel(cancel);
     }
@@ -101,6 +108,7 @@ internal sealed partial class GrantManager
         AcquireOperation acquire = cancel.Acquire;
         Session session = cancel.Session!;
         open.Close(cancel);
+
         // Release the lock explicitly, because it was granted but the cancel request did not find the grant. This can
         // happen below feature level 9, where another reader's release can remove the grant's request ID. Skip an
         // upgraded lock, because its holder releases it.
@@ -111,6 +119,7 @@ internal sealed partial class GrantManager
             holding.Node = session.Holdings.AddLast(holding);
             ReleaseInBackground(holding);
         }
+
         FinishCancel(cancel);
     }
 

@@ -21,6 +21,7 @@ internal sealed partial class GrantManager
             callers.Complete(operation, new CallResult.Rejected(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, operation.Holding.Request.Kind)));
             return;
         }
+
         if (operation.IsDowngrade)
             BeginDowngrade(operation);
         else
@@ -30,6 +31,7 @@ internal sealed partial class GrantManager
     private void BeginDowngrade(GrantUpdateOperation downgrade)
     {
         HeldGrant holding = downgrade.Holding;
+
         // The lock is already a read lock, so complete without sending anything. A redundant downgrade command could
         // also overtake a later upgrade and undo it.
         if (holding.IsShared && (holding.Downgrade is null || holding.Queues[0].IsUpgrading))
@@ -38,11 +40,14 @@ internal sealed partial class GrantManager
             callers.Complete(downgrade, new CallResult.Responded(new CommandAnswer { Result = done }));
             return;
         }
+
         AwaitDowngrade(holding);
         holding.Downgrade = downgrade;
+
         // Treat the lock as a read lock immediately. Other readers can be granted the lock before the response arrives,
         // and the caller might stop waiting for that response.
         holding.IsShared = true;
+
         // The cluster never requests the release of a shared lock, so the lock can no longer be cached.
         holding.IsCacheable = false;
         open.Add(downgrade, holding.Session);
@@ -63,21 +68,25 @@ internal sealed partial class GrantManager
     {
         HeldGrant holding = operation.Holding;
         callers.Complete(operation, new CallResult.Responded(response));
+
         // The handle already acts as a read lock, so the downgrade is retried until the cluster applies it.
         if (operation.IsDowngrade && holding.Node is not null && !ErrorCodeClassifier.MeansNotHeld(response.Result.Error))
         {
             open.Reissue(operation);
             return;
         }
+
         open.Close(operation);
         if (holding.Downgrade == operation)
             holding.Downgrade = null;
         if (holding.Node is null)
             return;
+
         if (response.Result.Error == ErrorCode.LockNotHeld)
             LoseRevoked(holding);
         if (response.Result.Error != ErrorCode.Ok)
             return;
+
         switch (operation.Kind)
         {
             case Command.OperationOneofCase.DowngradeLock:
@@ -117,6 +126,7 @@ internal sealed partial class GrantManager
             {
                 if (holding.MeasuredAt < holding.Lifetime?.JumpSeenAt)
                     Measure(holding);
+
                 _deadlines.SetTimer(holding);
             }
         }

@@ -28,10 +28,13 @@ internal sealed partial class GrantManager
     private bool Decide(AcquireOperation acquire)
     {
         bool canGo = !acquire.HasLostReadLock && _queues.CanSend(acquire);
+
         // Read the value once, because a local server can change it from another thread.
         bool isUnreachable = !canGo && link.IsClusterUnreachable;
-        if (!canGo && !acquire.HasLostReadLock && ((!isUnreachable && IsUndecided(acquire)) || AwaitsWithdrawals(acquire)))
+        bool isBlocked = !canGo && !acquire.HasLostReadLock;
+        if (isBlocked && DependsOnPendingRequest(acquire, isUnreachable))
             return false;
+
         _queues.Leave(acquire);
         if (canGo)
             PassOn(acquire);
@@ -39,9 +42,13 @@ internal sealed partial class GrantManager
             callers.Complete(acquire, acquire.HasLostReadLock ? ReadLockNotHeld : FailureOfTry(acquire, isUnreachable));
         foreach (LocalWaitQueue queue in acquire.Queues)
             _queues.RemoveIfIdle(queue);
+
         UpdateQuorumCheck();
         return true;
     }
+
+    private bool DependsOnPendingRequest(AcquireOperation acquire, bool isUnreachable) =>
+        (!isUnreachable && IsUndecided(acquire)) || AwaitsWithdrawals(acquire);
 
     private bool IsUndecided(AcquireOperation acquire) =>
         !acquire.Queues.Any(queue => queue.IsInUse) && acquire.Queues.Any(queue => queue.Acquires.Count > 0)
@@ -88,8 +95,12 @@ internal sealed partial class GrantManager
     /// try-acquire request. The pending request was waiting for a cached lock to be released. The rejected request can
     /// be resent to share the result of the pending request.
     /// </summary>
-    private bool MetAnotherTry(AcquireOperation acquire, CommandResult result) =>
-        result is { Error: ErrorCode.LockAlreadyHeld, Token: 0 } && acquire is { IsTrying: true, Upgrades: null, Queues: [var queue] }
-        && queue.OccupantCount > 1 && queue.Acquires.TrueForAll(other => other.IsTrying)
-        && clock.Monotonic < acquire.WaitEnd + options.MaxLastResponse;
+    private bool MetAnotherTry(AcquireOperation acquire, CommandResult result)
+    {
+        if (result is not { Error: ErrorCode.LockAlreadyHeld, Token: 0 } || acquire is not { IsTrying: true, Upgrades: null, Queues: [var queue] })
+            return false;
+
+        bool competesOnlyWithTries = queue.OccupantCount > 1 && queue.Acquires.TrueForAll(other => other.IsTrying);
+        return competesOnlyWithTries && clock.Monotonic < acquire.WaitEnd + options.MaxLastResponse;
+    }
 }

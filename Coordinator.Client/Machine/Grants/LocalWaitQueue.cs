@@ -83,23 +83,50 @@ internal sealed class LocalWaitQueue(ResourceKey key)
         // Only the cluster knows whether permits are available.
         if (acquire.Request.IsCounted)
             return acquire.IsTrying || HasCapacity;
+
         // This client's readers share one grant, which an upgrade would make exclusive for all of them. The upgrade
         // therefore waits until the other local readers have finished. If they leave because the session has ended,
         // the upgrade must not be sent.
         if (acquire.Upgrades is not null)
             return Acquires.Count == 0 && Holdings.Count == 1 && !acquire.HasLostReadLock;
         if (!IsInUse)
-            return Acquires.Count == 0 || (acquire.IsTrying && !IsAwaited && HasCapacity && Acquires.TrueForAll(other => CanJoin(acquire, other)));
+            return Acquires.Count == 0 || CanTryAlongside(acquire);
         if (Acquires.Exists(other => other.Upgrades is not null))
             return false;
         if (!IsHeldShared)
             return acquire.Request.IsReentrant;
-        if (acquire.Request is not { IsShared: true, IsUpgradeable: false })
+
+        return acquire.Request is { IsShared: true, IsUpgradeable: false } && AdmitsAnotherReader(acquire);
+    }
+
+    /// <summary>Returns whether a try-acquire request can be sent while other requests are pending.</summary>
+    private bool CanTryAlongside(AcquireOperation acquire)
+    {
+        if (!acquire.IsTrying || IsAwaited || !HasCapacity)
             return false;
+
+        foreach (AcquireOperation other in Acquires)
+        {
+            if (!CanJoin(acquire, other))
+                return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>Returns whether a reader can be sent while this client already holds the read lock.</summary>
+    private bool AdmitsAnotherReader(AcquireOperation acquire)
+    {
+        if (acquire.Request.MayHoldAlready)
+            return true;
+        if (!HasCapacity)
+            return false;
+
         // Send a try-acquire request to the cluster even if another client was waiting, because that client might have
         // stopped waiting. Send only one try-acquire request at a time, because overlapping requests would block the
         // other client.
-        return acquire.Request.MayHoldAlready || (HasCapacity && (!IsAwaited || (acquire.IsTrying && Acquires.Count == 0)));
+        bool isOnlyTry = acquire.IsTrying && Acquires.Count == 0;
+        return !IsAwaited || isOnlyTry;
     }
 
     /// <summary>
@@ -116,11 +143,20 @@ internal sealed class LocalWaitQueue(ResourceKey key)
     /// Returns whether the try-acquire request <paramref name="tried"/> conflicts with an earlier request of this
     /// client. If so, <paramref name="tried"/> fails regardless of how the cluster responds to the earlier request.
     /// </summary>
-    public bool HasRivalOf(AcquireOperation tried) => Acquires.Concat(Waiting).Any(other =>
-        other.Caller is not null && !CanJoin(tried, other)
+    public bool HasRivalOf(AcquireOperation tried) => Acquires.Concat(Waiting).Any(other => IsRival(tried, other));
+
+    private static bool IsRival(AcquireOperation tried, AcquireOperation other)
+    {
+        if (other.Caller is null || CanJoin(tried, other))
+            return false;
+        if (!other.IsTrying)
+            return true;
+
         // An earlier try-acquire request is a conflict only if the new request needs equal or stronger access to the
         // lock. In that case, if the earlier request fails, the new request would fail too.
-        && (!other.IsTrying || (other.Request.Names.Count == 1 && (!tried.Request.IsShared || (tried.Request.IsUpgradeable && other.Request.IsShared)))));
+        bool needsAtLeastSameAccess = !tried.Request.IsShared || (tried.Request.IsUpgradeable && other.Request.IsShared);
+        return other.Request.Names.Count == 1 && needsAtLeastSameAccess;
+    }
 
     /// <summary>
     /// Lowers the number of requests that can use the resource concurrently, after the server rejected one because of a

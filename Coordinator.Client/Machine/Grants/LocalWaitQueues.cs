@@ -40,9 +40,14 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
         {
             ResourceKey key = request.KeyOf(i);
             if (!_queues.TryGetValue(key, out LocalWaitQueue? queue))
-                _queues.Add(key, queue = new LocalWaitQueue(key));
+            {
+                queue = new LocalWaitQueue(key);
+                _queues.Add(key, queue);
+            }
+
             queues[i] = queue;
         }
+
         return queues;
     }
 
@@ -54,13 +59,17 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
     {
         foreach (LocalWaitQueue queue in acquire.Queues)
         {
-            acquire.Places.Add(
-                acquire.IsTrying ? queue.Tries.AddLast(acquire)
-                : acquire.Upgrades is not null ? queue.Waiting.AddFirst(acquire)
-                : Insert(queue.Waiting, acquire));
+            if (acquire.IsTrying)
+                acquire.Places.Add(queue.Tries.AddLast(acquire));
+            else if (acquire.Upgrades is not null)
+                acquire.Places.Add(queue.Waiting.AddFirst(acquire));
+            else
+                acquire.Places.Add(Insert(queue.Waiting, acquire));
         }
+
         if (acquire.IsTrying)
             acquire.Places.Add(Tries.AddLast(acquire));
+
         open.Arm(acquire);
     }
 
@@ -79,19 +88,42 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
     /// </summary>
     public bool CanSend(AcquireOperation acquire) =>
         acquire.Queues.All(queue => queue.Admits(acquire))
-        && (!NeedsSlot(acquire) || HasSlotFor(acquire) || (acquire.SlotPlace is null && !IsAdditionalWait(acquire)))
+        && FitsWaitLimit(acquire)
         && acquire.Queues.All(queue => PassesWaiters(queue, acquire));
+
+    private bool FitsWaitLimit(AcquireOperation acquire)
+    {
+        if (!NeedsSlot(acquire) || HasSlotFor(acquire))
+            return true;
+
+        return acquire.SlotPlace is null && !IsAdditionalWait(acquire);
+    }
 
     /// <summary>
     /// Returns whether other requests can overtake <paramref name="waiter"/>. Only a multi-lock request that is not
     /// currently reserving its locks can be overtaken. If an earlier caller of this client blocks the waiter, every
     /// caller can overtake the waiter, because the client cannot identify which task a request comes from.
     /// </summary>
-    public bool CanBePassed(AcquireOperation waiter) => waiter.Request.Names.Count > 1
-        && (clock.Monotonic - waiter.ArrivedAt < ReservationDelay || waiter.YieldedAt == clock.Monotonic
-            || waiter.Places.Exists(place => place.Previous is not null)
-            || waiter.Queues.Any(queue => queue.Acquires.Exists(other => other.Arrival < waiter.Arrival)
-                || (queue.IsInUse && queue.Holdings.Exists(held => held.Arrival < waiter.Arrival))));
+    public bool CanBePassed(AcquireOperation waiter)
+    {
+        if (waiter.Request.Names.Count <= 1)
+            return false;
+
+        bool isReserving = clock.Monotonic - waiter.ArrivedAt >= ReservationDelay && waiter.YieldedAt != clock.Monotonic;
+        return !isReserving || IsBehindEarlierCaller(waiter);
+    }
+
+    private static bool IsBehindEarlierCaller(AcquireOperation waiter)
+    {
+        if (waiter.Places.Exists(place => place.Previous is not null))
+            return true;
+
+        return waiter.Queues.Any(queue => HasEarlierRequest(queue) || HasEarlierHolder(queue));
+
+        bool HasEarlierRequest(LocalWaitQueue queue) => queue.Acquires.Exists(other => other.Arrival < waiter.Arrival);
+
+        bool HasEarlierHolder(LocalWaitQueue queue) => queue.IsInUse && queue.Holdings.Exists(held => held.Arrival < waiter.Arrival);
+    }
 
     /// <summary>
     /// Removes and returns the first waiting request in the queue that can be sent to the cluster now, or returns
@@ -106,9 +138,11 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
                 Leave(next);
                 return next;
             }
+
             if (!CanBePassed(next) || queue.IsClosed)
                 break;
         }
+
         return null;
     }
 
@@ -148,6 +182,7 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
     {
         if (_usedSlots >= options.MaxOpenRequests || _needSlot.First is not { Value: var next })
             return null;
+
         StopWaitingForSlot(next);
         return next;
     }
@@ -166,9 +201,11 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
                 single = single.Next;
             if (single is null)
                 continue;
+
             queue.Waiting.Remove(single);
             queue.Waiting.AddFirst(single);
         }
+
         acquire.Arrival = NextArrival();
         Enter(acquire);
     }
@@ -191,6 +228,7 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
         {
             if (!queue.IsAwaited || queue.IsCheckingWaiters)
                 continue;
+
             queue.IsCheckingWaiters = true;
             Query query = new() { Serializable = true, GetLock = new GetLock { Kind = queue.Key.Kind, Name = queue.Key.Name } };
             open.AddForLater(
@@ -205,6 +243,7 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
             open.Disarm(waiting);
             callers.Complete(waiting, new CallResult.Stopped());
         }
+
         _queues.Clear();
     }
 
@@ -226,10 +265,16 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
     // slots. The other half remains available for other resources.
     private bool HasSlotFor(AcquireOperation acquire) => _usedSlots < options.MaxOpenRequests / (IsAdditionalWait(acquire) ? 2 : 1);
 
-    private bool PassesWaiters(LocalWaitQueue queue, AcquireOperation acquire) =>
+    private bool PassesWaiters(LocalWaitQueue queue, AcquireOperation acquire)
+    {
         // Upgrade and reentry requests overtake all waiters, because the waiters might be waiting for the lock that the
         // requesting caller already holds.
-        acquire.Upgrades is not null || (acquire.Request.IsReentrant && queue.Holdings.Count > 0)
-        || acquire is { IsTrying: true, Request.IsCounted: true }
-        || queue.Waiting.TakeWhile(ahead => ahead != acquire).All(ahead => CanBePassed(ahead) || queue.AllowsSharing(acquire, ahead));
+        bool isReentry = acquire.Request.IsReentrant && queue.Holdings.Count > 0;
+        if (acquire.Upgrades is not null || isReentry)
+            return true;
+        if (acquire is { IsTrying: true, Request.IsCounted: true })
+            return true;
+
+        return queue.Waiting.TakeWhile(ahead => ahead != acquire).All(ahead => CanBePassed(ahead) || queue.AllowsSharing(acquire, ahead));
+    }
 }

@@ -27,6 +27,7 @@ internal sealed class UnconfirmedReleases
     {
         if (term == 0 || (_releases.Count > 0 && term != _term))
             return false;
+
         _term = term;
         release.Number = ++_lastNumber;
         release.Unconfirmed = _releases.AddLast(release);
@@ -37,6 +38,7 @@ internal sealed class UnconfirmedReleases
     {
         if (release.Unconfirmed is not { } node)
             return;
+
         _releases.Remove(node);
         release.Unconfirmed = null;
     }
@@ -49,17 +51,24 @@ internal sealed class UnconfirmedReleases
         operation.OrderedTerm = follows ? _term : 0;
         if (operation is not CommandOperation { Frame: { Command: { } sent } frame } command)
             return;
+
         // Only the first attempt counts, because the response to an abandoned attempt can cross the next attempt.
         if (command.Sends == 0)
             command.FollowsRelease = follows ? _lastNumber : 0;
+
         ReleaseMode? mode = (command as ReleaseOperation)?.Mode;
         if (mode != ReleaseMode.Ordered)
             _followedNumber = Math.Max(_followedNumber, command.FollowsRelease);
         if (sent.OrderedTerm == command.OrderedTerm && sent.ReleaseLock?.Mode == mode)
             return;
+
         // Clone the frame, because another thread might still be reading the one that was sent.
         if (command.Sends > 0)
-            command.Frame = frame = frame.Clone();
+        {
+            frame = frame.Clone();
+            command.Frame = frame;
+        }
+
         frame.Command.OrderedTerm = command.OrderedTerm;
         if (mode is not null)
             frame.Command.ReleaseLock.Mode = mode.Value;
@@ -69,8 +78,14 @@ internal sealed class UnconfirmedReleases
     /// Returns the oldest release that a committed command proves to be committed, or <see langword="null"/> if there
     /// is none. A leader appends an ordered release before every command that reaches it later in its term.
     /// </summary>
-    public ReleaseOperation? FindConfirmedBy(CommandOperation command, Position? position) =>
-        _releases.First?.Value is { } oldest && oldest.Number <= command.FollowsRelease && position?.Term == _term ? oldest : null;
+    public ReleaseOperation? FindConfirmedBy(CommandOperation command, Position? position)
+    {
+        if (_releases.First?.Value is not { } oldest)
+            return null;
+
+        bool followsInSameTerm = oldest.Number <= command.FollowsRelease && position?.Term == _term;
+        return followsInSameTerm ? oldest : null;
+    }
 
     /// <summary>
     /// Returns whether a replica served a read under another leader than the one that ordered the earlier releases.

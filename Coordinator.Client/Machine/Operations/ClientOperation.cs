@@ -194,9 +194,12 @@ internal sealed class WriteOperation(Command command) : CommandOperation
     /// Whether the command can bind keys to its session or register the session for a job. Bound keys and job
     /// registrations last only as long as the session.
     /// </summary>
-    public bool BindsKeys { get; } = command.PutConfig is { BindSession: true } || command.PutJob is { Once: false }
-        || (command.Transaction is { } transaction
-            && transaction.Then.Concat(transaction.Else).Any(operation => operation.Put is { BindSession: true }));
+    public bool BindsKeys { get; } = command switch
+    {
+        { PutConfig.BindSession: true } or { PutJob.Once: false } => true,
+        { Transaction: { } transaction } => transaction.Then.Concat(transaction.Else).Any(operation => operation.Put is { BindSession: true }),
+        _ => false,
+    };
 
     public override Command CreateCommand(TimeSpan now) => command.Clone();
 }

@@ -38,8 +38,10 @@ internal sealed class ConfigWatchOperation(WatchConfig watch, bool reportProgres
             if (revision >= _next && revision > 0)
                 _half.Add(change);
         }
+
         if (!page.Continues && _half.Count > 0)
             Finish(items);
+
         // Do not advance past a revision until all of its events have arrived.
         long mark = _half.Count == 0 ? page.NextRevision : Math.Min(page.NextRevision, HalfRevision);
         if (mark > _next)
@@ -48,6 +50,7 @@ internal sealed class ConfigWatchOperation(WatchConfig watch, bool reportProgres
             if (reportProgress)
                 items.Add(new StreamItem.Revision(mark - 1, []));
         }
+
         return items;
     }
 

@@ -37,6 +37,7 @@ internal sealed class OperationBarrierQueue
     {
         if (_entries.First is not { Value: { IsBarrier: false } first })
             return null;
+
         Remove(first);
         return (ClientOperation)first.Owner;
     }
@@ -49,6 +50,7 @@ internal sealed class OperationBarrierQueue
     {
         if (_entries.Count == 0)
             return;
+
         Remove(new Entry(owner, IsBarrier: true));
         Remove(new Entry(owner, IsBarrier: false));
     }

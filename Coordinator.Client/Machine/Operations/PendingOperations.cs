@@ -93,6 +93,7 @@ internal sealed class PendingOperations(
     {
         if (operation.Session is null)
             session.OpenOperations++;
+
         operation.Session = session;
         session.HasKeys |= operation is WriteOperation { BindsKeys: true };
         operation.Slot = session.Window.Assign(operation);
@@ -118,6 +119,7 @@ internal sealed class PendingOperations(
     {
         if (operation.Unsent is not { } place)
             return;
+
         _unsent.Remove(place);
         operation.Unsent = null;
     }
@@ -144,6 +146,7 @@ internal sealed class PendingOperations(
     {
         if (_operationBarrierQueue.IsHeld(operation))
             return;
+
         if (operation is AcquireLeaseOperation { Caller: null })
         {
             _abandonedResends.RemoveAll(resent => !resent.IsOnWire);
@@ -152,10 +155,13 @@ internal sealed class PendingOperations(
                 RetryLater(operation);
                 return;
             }
+
             _abandonedResends.Add(operation);
         }
+
         if (operation is StreamOperation stream)
             Renew(stream);
+
         Unconfirmed.Prepare(operation);
         operation.IsOnWire = true;
         operation.Sends++;
@@ -168,6 +174,7 @@ internal sealed class PendingOperations(
             link.Expect();
         if (operation is StreamOperation)
             quorum.OnLocalRead();
+
         link.Send(operation.Frame!);
     }
 
@@ -219,6 +226,7 @@ internal sealed class PendingOperations(
         bool isOverdue = operation.IsOnWire && clock.Monotonic >= operation.OverdueAt;
         if (isOverdue && clock.Monotonic >= clock.ListeningEnd)
             return true;
+
         if (isOverdue)
         {
             operation.OverdueAt = clock.ListeningEnd;
@@ -231,6 +239,7 @@ internal sealed class PendingOperations(
             if (link.IsReady)
                 Send(operation);
         }
+
         Arm(operation);
         return false;
     }
@@ -251,6 +260,7 @@ internal sealed class PendingOperations(
             release.Mode = ReleaseMode.Repeated;
         if (release is not { Mode: ReleaseMode.Repeated, IsOnWire: false, Failures: 0 } || !link.IsReady)
             return;
+
         Send(release);
         Arm(release);
     }
@@ -356,6 +366,7 @@ internal sealed class PendingOperations(
             Unconfirmed.Remove(release);
         if (command.Session is not { } session)
             return;
+
         // Do not acknowledge an acquire request's ID while a request to cancel it is open. The cancel request still
         // needs the result that the cluster stores for that ID.
         command.Slot!.IsClosed |= command is not AcquireOperation { IsResolved: true, Cancel: not null };

@@ -46,6 +46,7 @@ internal sealed class GuaranteedValidityPeriod(DualClockTimestamp start, TimeSpa
         TimeSpan remaining = Remaining(now);
         if (!SeesJump(now))
             return remaining;
+
         TimeSpan byMonotonic = validity + Credit - (now.Monotonic - start.Monotonic);
         TimeSpan untilResponse = JumpSeenAt + maxResponse - now.Monotonic;
         TimeSpan longer = remaining > untilResponse ? remaining : untilResponse;
@@ -98,6 +99,7 @@ internal sealed class GuaranteedValidityPeriod(DualClockTimestamp start, TimeSpa
     {
         if (Ahead(now) <= validity / JumpParts)
             return false;
+
         Interlocked.CompareExchange(ref _jumpSeenAt, now.Monotonic.Ticks, TimeSpan.MinValue.Ticks);
         return true;
     }

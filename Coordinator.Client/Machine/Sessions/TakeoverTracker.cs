@@ -48,11 +48,13 @@ internal sealed class TakeoverTracker(ClientStateMachineOptions options, ClientS
             TimeSpan next = TimeSpan.MaxValue;
             if (!_isEnabled || _sentAt is not null)
                 return next;
+
             foreach (Session session in sessions)
             {
                 if (session.IsAlive)
                     next = Earlier(next, DueFor(session.Lifetime!));
             }
+
             return next;
         }
     }
@@ -62,9 +64,12 @@ internal sealed class TakeoverTracker(ClientStateMachineOptions options, ClientS
     {
         // An earlier version confirms a keep-alive without its term, which can have changed.
         _needsBaseline |= frame.KeepAlive is { Error: ErrorCode.Ok, Term: 0 };
-        long term = frame.KeepAlive?.Term ?? (frame.Command?.Position ?? frame.Query?.Position ?? frame.WatchPage?.Position)?.Term ?? 0;
+
+        Position? position = frame.Command?.Position ?? frame.Query?.Position ?? frame.WatchPage?.Position;
+        long term = frame.KeepAlive?.Term ?? position?.Term ?? 0;
         if (term == 0 || term == _reportedTerm)
             return;
+
         _reportedTerm = term;
         _needsBaseline |= term != _baseline?.Term;
     }
@@ -73,7 +78,9 @@ internal sealed class TakeoverTracker(ClientStateMachineOptions options, ClientS
     {
         if (NextDue > clock.Monotonic)
             return;
-        (_sentAt, _needsBaseline) = (clock.Monotonic, false);
+
+        _sentAt = clock.Monotonic;
+        _needsBaseline = false;
         effects.Add(new ClientEffect.RequestTakeoverProof());
     }
 
@@ -83,25 +90,33 @@ internal sealed class TakeoverTracker(ClientStateMachineOptions options, ClientS
     public bool OnProof(TakeoverProof? proof)
     {
         TimeSpan sentAt = _sentAt ?? throw new InvalidOperationException("No proof was requested.");
-        (_sentAt, _completedAt, _failures) = (null, clock.Monotonic, proof is null ? _failures + 1 : 0);
+        _sentAt = null;
+        _completedAt = clock.Monotonic;
+        _failures = proof is null ? _failures + 1 : 0;
         if (proof is null)
         {
             _needsBaseline = true;
             return false;
         }
+
         // After a restore, which restarts the server, the same epoch and term can belong to other activations.
         bool isNewStorage = proof.StorageId != _baseline?.StorageId || proof.ServerStart != _baseline.ServerStart;
+
         // If the very first proof shows the term that the cluster has reported, it describes the sessions' storage.
-        if (isNewStorage && (_baseline is not null || proof.Term != _reportedTerm))
+        bool describesSessionStorage = _baseline is null && proof.Term == _reportedTerm;
+        if (isNewStorage && !describesSessionStorage)
             _storageKnownAt = clock.Monotonic;
         if (isNewStorage || !IsTakeover(proof, _baseline!))
         {
-            (_baseline, _stoppedSince) = (proof, null);
+            _baseline = proof;
+            _stoppedSince = null;
             return isNewStorage;
         }
+
         // The row might have changed just before the first proof arrived, and again just after this proof was sent.
         if (_stoppedSince is { } since)
             Credit(since, sentAt);
+
         _stoppedSince = _stoppedSince is null ? clock.Monotonic : sentAt;
         return false;
     }
@@ -112,10 +127,12 @@ internal sealed class TakeoverTracker(ClientStateMachineOptions options, ClientS
     private TimeSpan DueFor(GuaranteedValidityPeriod lifetime)
     {
         TimeSpan interval = Earlier(Later(lifetime.Validity / 40, MinInterval), MaxInterval);
+
         // A proof that times out can leave a backend behind that waits for a standby.
         TimeSpan earliest = _completedAt + ExponentialBackoff.GetDelay(interval, Later(interval, lifetime.Validity / 4), Math.Min(_failures, 10));
         if (_needsBaseline)
             return Later(earliest, clock.Monotonic);
+
         // A keep-alive is overdue after one and a half of its intervals.
         return _baseline is { IsOnlyPeer: true } && lifetime.Credit < MaxCredit
             ? Later(earliest, lifetime.Start.Monotonic + (lifetime.Validity / 6))
@@ -129,11 +146,14 @@ internal sealed class TakeoverTracker(ClientStateMachineOptions options, ClientS
             // A session that was last confirmed on another storage or server might have been lost with its data.
             if (session is not { IsAlive: true, Lifetime: { } lifetime } || lifetime.Start.Monotonic < _storageKnownAt)
                 continue;
+
             TimeSpan credit = Earlier(until - Later(from, lifetime.Start.Monotonic), MaxCredit - lifetime.Credit);
             if (credit <= TimeSpan.Zero || lifetime.Remaining(clock.Now) <= TimeSpan.Zero)
                 continue;
+
             if (lifetime.Credit == TimeSpan.Zero)
                 effects.Log(new ClientDiagnosticEvent.SessionAwaitsTakeover(session.Id));
+
             session.Lifetime = lifetime.WithCredit(credit);
             effects.Add(new ClientEffect.SessionCredited(session, session.Lifetime));
         }

@@ -127,11 +127,13 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         return secret;
     }
 
-    private static Uri? Parse(string text, params string[] schemes) =>
-        Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && schemes.Contains(uri.Scheme)
-            && uri.Host.Length > 0 && uri.AbsolutePath is "/" && uri.Query.Length == 0
-            ? uri
-            : null;
+    private static Uri? Parse(string text, params string[] schemes)
+    {
+        if (!Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) || !schemes.Contains(uri.Scheme))
+            return null;
+
+        return uri is { Host.Length: > 0, AbsolutePath: "/", Query.Length: 0 } ? uri : null;
+    }
 
     private static IPEndPoint? ParseListen(string text) =>
         text.StartsWith("ws://", StringComparison.OrdinalIgnoreCase) || text.StartsWith("wss://", StringComparison.OrdinalIgnoreCase)

@@ -108,23 +108,35 @@ internal sealed partial class UnusedSettingsDetector
         return _options.GetValueOrDefault(at < 0 ? letters : Letters(string.Concat(parts[(at + 1)..])));
     }
 
-    private static bool IsConnection(string[] parts, string letters, bool isEnvironment) =>
-        OtherNamesOfConnection.Contains(letters)
-        || (!isEnvironment && letters is "connectionstring" or "connectionstrings")
-        || (parts.Length == 2 && (IsSame(parts[0], Connections) || IsNear(parts[0], Connections))
-            && (IsSame(parts[1], Section) || IsNear(parts[1], Section)));
+    private static bool IsConnection(string[] parts, string letters, bool isEnvironment)
+    {
+        if (OtherNamesOfConnection.Contains(letters))
+            return true;
+        if (!isEnvironment && letters is "connectionstring" or "connectionstrings")
+            return true;
 
-    private bool IsHarmless(string meant, string value, bool isEnvironment) =>
-        value.Length == 0
-        || SiloConfigurationLoader.IsSet(_configuration, meant)
-        || _configuration[meant] == value
+        return parts is [var section, var name] && Resembles(section, Connections) && Resembles(name, Section);
+
+        static bool Resembles(string part, string expected) => IsSame(part, expected) || IsNear(part, expected);
+    }
+
+    private bool IsHarmless(string meant, string value, bool isEnvironment)
+    {
+        if (value.Length == 0 || SiloConfigurationLoader.IsSet(_configuration, meant) || _configuration[meant] == value)
+            return true;
+
         // Ignore "AllowedHosts": "*", which the default appsettings.json of ASP.NET Core has at the top level.
-        || (IsSame(meant, $"{Section}:AllowedHosts") && value == "*")
-        || (isEnvironment
-            && (AddressOfService().IsMatch(value)
-                // If the Host environment variable is not a valid HostKind, the value is probably a server address for
-                // a client application.
-                || (IsSame(meant, $"{Section}:Host") && !Enum.TryParse<HostKind>(value, ignoreCase: true, out _))));
+        if (IsSame(meant, $"{Section}:AllowedHosts") && value == "*")
+            return true;
+        if (!isEnvironment)
+            return false;
+        if (AddressOfService().IsMatch(value))
+            return true;
+
+        // If the Host environment variable is not a valid HostKind, the value is probably a server address for a client
+        // application.
+        return IsSame(meant, $"{Section}:Host") && !Enum.TryParse<HostKind>(value, ignoreCase: true, out _);
+    }
 
     private static bool IsSame(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);
 

@@ -81,7 +81,9 @@ internal static class SelfSignedCertificateManager
     private static bool IsCurrent(X509Certificate2 certificate, string signer, DateTimeOffset now)
     {
         using var authority = X509Certificate2.CreateFromPem(signer);
-        return (certificate.NotBefore <= now || certificate.NotBefore == authority.NotBefore)
-            && (certificate.NotAfter - now > RenewBefore || (certificate.NotAfter > now && certificate.NotAfter == authority.NotAfter));
+        bool hasStarted = certificate.NotBefore <= now || certificate.NotBefore == authority.NotBefore;
+        bool expiresSoon = certificate.NotAfter - now <= RenewBefore;
+        bool lastsAsLongAsAuthority = certificate.NotAfter > now && certificate.NotAfter == authority.NotAfter;
+        return hasStarted && (!expiresSoon || lastsAsLongAsAuthority);
     }
 }

@@ -92,10 +92,16 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
         const byte IdTag = ServerFrame.CorrelationIdFieldNumber << 3;
         const byte PageTag = (ServerFrame.WatchPageFieldNumber << 3) | (int)WireFormat.WireType.LengthDelimited;
         correlationId = 0;
-        return frame is [IdTag, .. var afterTag] && AfterVarint(afterTag, out correlationId) is [PageTag, .. var page] body
-            && AfterVarint(page, out long length) is { Length: > 0 and var rest } && rest == length
-                ? body
-                : [];
+        if (frame is not [IdTag, .. var afterTag])
+            return [];
+
+        ReadOnlySpan<byte> body = AfterVarint(afterTag, out correlationId);
+        if (body is not [PageTag, .. var page])
+            return [];
+
+        ReadOnlySpan<byte> content = AfterVarint(page, out long declaredLength);
+        bool pageFillsFrame = content.Length > 0 && content.Length == declaredLength;
+        return pageFillsFrame ? body : [];
     }
 
     /// <summary>

@@ -27,13 +27,22 @@ internal static class RecoveryReport
             await output.WriteLineAsync(line);
     }
 
-    private static string LineOf(RecoveryPlan plan, Survivor one) =>
-        $"  peer {one.Key.Peer}: term {one.Stored.HardState.Term}, log {one.FirstIndex} to {one.LastIndex} of term {one.LastTerm}, "
-        + $"committed {one.CommitIndex}, snapshot {one.Snapshot.Index}, in {one.Source}{SiloOf(plan, one.Key.Peer)}"
-        + (one.WentBack is { } why ? $"; no longer a voter because its database was rolled back ({why})" : "")
-        + (one.Damage is null ? "" : $"; no longer a voter because the rest of its log is corrupt; its commit index was {one.Stored.HardState.Commit}")
-        + (one == plan.Best ? "; has the best log" : "")
-        + (plan.DroppedFrom(one) is { } from ? $"; its entries {from} to {one.LastIndex} are not in the best log and will be dropped" : "");
+    private static string LineOf(RecoveryPlan plan, Survivor one)
+    {
+        string line = $"  peer {one.Key.Peer}: term {one.Stored.HardState.Term}, log {one.FirstIndex} to {one.LastIndex} of term {one.LastTerm}, "
+            + $"committed {one.CommitIndex}, snapshot {one.Snapshot.Index}, in {one.Source}{SiloOf(plan, one.Key.Peer)}";
+
+        if (one.WentBack is { } why)
+            line += $"; no longer a voter because its database was rolled back ({why})";
+        if (one.Damage is not null)
+            line += $"; no longer a voter because the rest of its log is corrupt; its commit index was {one.Stored.HardState.Commit}";
+        if (one == plan.Best)
+            line += "; has the best log";
+        if (plan.DroppedFrom(one) is { } from)
+            line += $"; its entries {from} to {one.LastIndex} are not in the best log and will be dropped";
+
+        return line;
+    }
 
     private static IEnumerable<string> Outcome(RecoveryPlan plan)
     {

@@ -79,11 +79,14 @@ internal sealed class PostgresAddressFile(string dataFolder, PostgresOsAccount u
     /// the file. Also returns <see langword="null"/> if this data folder is a copy and the address belongs to the
     /// original.
     /// </summary>
-    private PostgresAddress? Read(string[] lines, bool mayChange) =>
-        lines.Length >= 2 && int.TryParse(lines[1], CultureInfo.InvariantCulture, out int port)
-            && (!mayChange || lines.Length < 3 || lines[2] == dataFolder)
-            ? new PostgresAddress(lines[0], port)
-            : null;
+    private PostgresAddress? Read(string[] lines, bool mayChange)
+    {
+        if (lines.Length < 2 || !int.TryParse(lines[1], CultureInfo.InvariantCulture, out int port))
+            return null;
+
+        bool isCopy = lines.Length >= 3 && lines[2] != dataFolder;
+        return mayChange && isCopy ? null : new PostgresAddress(lines[0], port);
+    }
 
     private void Write(PostgresAddress address, string space) => DurableFile.Write(
         _path, string.Create(CultureInfo.InvariantCulture, $"{address.Host}\n{address.Port}\n{dataFolder}\n{space}\n"));

@@ -132,10 +132,13 @@ internal sealed class Postmaster : IDisposable
     {
         bool isEnding = commandLine.Length == 0;
         bool isBackend = commandLine.StartsWith("postgres: ", StringComparison.Ordinal);
-        return isEnding || isBackend ? false
-            : file.SocketFolder.Length > 0 && commandLine.Contains(file.SocketFolder, StringComparison.Ordinal) ? true
-            : commandLine.Contains(PostgresAddress.SocketFolderPrefix, StringComparison.Ordinal) ? false
-            : null;
+        if (isEnding || isBackend)
+            return false;
+        if (file.SocketFolder.Length > 0 && commandLine.Contains(file.SocketFolder, StringComparison.Ordinal))
+            return true;
+
+        bool namesOtherSocketFolder = commandLine.Contains(PostgresAddress.SocketFolderPrefix, StringComparison.Ordinal);
+        return namesOtherSocketFolder ? false : null;
     }
 
     private static bool IsSameFolder(string one, string other)

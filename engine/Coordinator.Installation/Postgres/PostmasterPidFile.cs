@@ -55,14 +55,18 @@ internal sealed record PostmasterPidFile(
         // The lines are the pid, data folder, start time in Unix seconds, port, socket folder, listen address, shared
         // memory key and status.
         string[] lines = text.Split('\n');
-        return lines.Length > 5
-            && int.TryParse(lines[0], NumberStyles.Integer, CultureInfo.InvariantCulture, out int pid)
-            && long.TryParse(lines[2], NumberStyles.Integer, CultureInfo.InvariantCulture, out long startedAt)
-            && int.TryParse(lines[3], NumberStyles.Integer, CultureInfo.InvariantCulture, out int port)
-            ? new PostmasterPidFile(
-                pid, lines[1].TrimEnd('\r'), DateTimeOffset.FromUnixTimeSeconds(startedAt), port, lines[4].Trim(),
-                lines.Length > 7 ? lines[7].Trim() : "")
-            : null;
+        if (lines.Length <= 5)
+            return null;
+
+        if (!int.TryParse(lines[0], NumberStyles.Integer, CultureInfo.InvariantCulture, out int pid)
+            || !long.TryParse(lines[2], NumberStyles.Integer, CultureInfo.InvariantCulture, out long startedAt)
+            || !int.TryParse(lines[3], NumberStyles.Integer, CultureInfo.InvariantCulture, out int port))
+        {
+            return null;
+        }
+
+        string status = lines.Length > 7 ? lines[7].Trim() : "";
+        return new PostmasterPidFile(pid, lines[1].TrimEnd('\r'), DateTimeOffset.FromUnixTimeSeconds(startedAt), port, lines[4].Trim(), status);
     }
 
     /// <summary>

@@ -20,11 +20,18 @@ internal sealed class SystemPackageInstaller(Func<int?, string[]> commandFor, Te
     }
 
     /// <summary>Returns the command with which a user installs PostgreSQL on this operating system.</summary>
-    public static string Advice(int? major) =>
-        OperatingSystem.IsWindows() ? string.Join(' ', Winget(major))
-        : OperatingSystem.IsMacOS() ? string.Join(' ', Homebrew(major))
-        : ChildProcessRunner.FindOnPath("dnf") is not null ? string.Join(' ', Dnf(major))
-        : $"apt install postgresql{(major is null ? "" : $"-{major}")}   (Debian, Ubuntu; on Alpine, apk add postgresql)";
+    public static string Advice(int? major)
+    {
+        if (OperatingSystem.IsWindows())
+            return string.Join(' ', Winget(major));
+        if (OperatingSystem.IsMacOS())
+            return string.Join(' ', Homebrew(major));
+        if (ChildProcessRunner.FindOnPath("dnf") is not null)
+            return string.Join(' ', Dnf(major));
+
+        string suffix = major is null ? "" : $"-{major}";
+        return $"apt install postgresql{suffix}   (Debian, Ubuntu; on Alpine, apk add postgresql)";
+    }
 
     /// <summary>Shows the command, and runs it on the terminal if the user agrees.</summary>
     /// <exception cref="IOException">The command failed.</exception>

@@ -44,8 +44,12 @@ internal sealed class ContainerImageDefaults
         bool isFormer = File.Exists(Note) ? File.ReadAllText(Note).Trim() == FormerVolume : FolderLock.WasTaken(_folder);
         bool? isOpen = bool.TryParse(SettingValueNormalizer.Clean(GetExplicit(given, "AllowInsecure")), out bool value) ? value : null;
         bool hasDatabase = !string.IsNullOrWhiteSpace(given.GetConnectionString(StorageOptions.SectionName));
-        string? section = hasDatabase && (hasFolder || !isFormer) ? null : isOpen ?? isFormer ? FormerVolume : NewVolume;
+
+        bool needsVolumeDefaults = !hasDatabase || (isFormer && !hasFolder);
+        string volumeSection = (isOpen ?? isFormer) ? FormerVolume : NewVolume;
+        string? section = needsVolumeDefaults ? volumeSection : null;
         _toNote = isFormer && isOpen != false ? FormerVolume : NewVolume;
+
         Settings = new ConfigurationBuilder()
             .AddInMemoryCollection(new[] { Always, section }.OfType<string>()
                 .SelectMany(name => image.GetSection(name).AsEnumerable(makePathsRelative: true))

@@ -45,10 +45,16 @@ public sealed record ClusterRestore
     /// Returns the reason why a cluster with the given number of groups cannot be restored from these files, or
     /// <see langword="null"/> if it can.
     /// </summary>
-    public string? Problem(int groups) => Incomplete(groups) ?? Files.Select(file => Foreign(file, groups)).FirstOrDefault(Is)
-        ?? (Floor > RestoredState.StartMax
-            ? $"the floor {Floor} exceeds the maximum of {RestoredState.StartMax}. Correct or omit --floor"
-            : Files.Select(GetMismatch).FirstOrDefault(Is));
+    public string? Problem(int groups)
+    {
+        string? problem = Incomplete(groups) ?? Files.Select(file => Foreign(file, groups)).FirstOrDefault(Is);
+        if (problem is not null)
+            return problem;
+        if (Floor > RestoredState.StartMax)
+            return $"the floor {Floor} exceeds the maximum of {RestoredState.StartMax}. Correct or omit --floor";
+
+        return Files.Select(GetMismatch).FirstOrDefault(Is);
+    }
 
     /// <summary>
     /// Returns the initial log index and revision of all restored groups. The value is at least the current time in
@@ -93,11 +99,13 @@ public sealed record ClusterRestore
     {
         if (Files.Select(file => file.Header.ClusterId).Distinct().ToArray() is { Length: > 1 } clusters)
             return $"the files belong to {clusters.Length} different clusters: {string.Join(", ", clusters)}";
+
         int[] there = [.. Files.Select(file => file.Header.Group)];
         if (there.GroupBy(group => group).FirstOrDefault(same => same.Count() > 1) is { } twice)
             return $"there are {twice.Count()} files for group {twice.Key}. Keep only one of them";
         if (Enumerable.Range(0, groups).Except(there).ToArray() is { Length: > 0 } missing)
             return $"{NamesOf(missing)} missing, and Coordinator:Groups is {groups}. Provide one file for each group of the original cluster";
+
         return there.Where(group => group >= groups).ToArray() is { Length: > 0 } more
             ? $"{NamesOf(more)} also present, but Coordinator:Groups is {groups}. Set it to the number of groups in the original cluster"
             : null;
@@ -116,16 +124,27 @@ public sealed record ClusterRestore
     private string? GetMismatch(SnapshotFile file)
     {
         var longest = TimeSpan.FromMicroseconds(StateContents.Of(file.State).LongestHoldUs);
-        return Math.Max(file.Header.Index, file.Header.Revision) >= RestoredState.StartMax
-            ? $"index {file.Header.Index} or revision {file.Header.Revision} of group {file.Header.Group} is too high for a restored group to start above it"
-            : HoldBack < longest
-                ? $"a holder in group {file.Header.Group} can keep using its grant for {DurationFormat.Of(longest)}, "
-                    + $"but the grace period is only {DurationFormat.Of(HoldBack.Value)}. "
-                    + $"Increase or omit --hold-back"
-            : null;
+        if (Math.Max(file.Header.Index, file.Header.Revision) >= RestoredState.StartMax)
+        {
+            return $"index {file.Header.Index} or revision {file.Header.Revision} of group {file.Header.Group} "
+                + "is too high for a restored group to start above it";
+        }
+
+        if (HoldBack < longest)
+        {
+            return $"a holder in group {file.Header.Group} can keep using its grant for {DurationFormat.Of(longest)}, "
+                + $"but the grace period is only {DurationFormat.Of(HoldBack.Value)}. Increase or omit --hold-back";
+        }
+
+        return null;
     }
 
-    private static string NamesOf(int[] groups) => groups is [var only]
-        ? $"group {only} is"
-        : $"groups {string.Join(", ", groups.Take(10))}{(groups.Length > 10 ? $" and {groups.Length - 10} more" : "")} are";
+    private static string NamesOf(int[] groups)
+    {
+        if (groups is [var only])
+            return $"group {only} is";
+
+        string omitted = groups.Length > 10 ? $" and {groups.Length - 10} more" : "";
+        return $"groups {string.Join(", ", groups.Take(10))}{omitted} are";
+    }
 }

@@ -26,6 +26,7 @@ internal static class EmbeddedHostBootstrapper
             throw new GroupStartException(
                 $"The database belongs to server {silo.SiloId} of a multi-server cluster. Start that server with Coordinator:Host = Cluster.");
         }
+
         if (await database.ReadClusterAsync(cancellationToken) is { } stored)
         {
             if (options.Restore is not null)
@@ -34,8 +35,10 @@ internal static class EmbeddedHostBootstrapper
                     $"The database already contains cluster {stored.ClusterId}, but a restore requires an empty database. "
                     + $"If an earlier start restored that cluster, start without --restore.");
             }
+
             if (stored.Groups != options.Groups)
                 throw GroupStartException.OtherGroups(stored.Groups, options.Groups, isStoredHere: true);
+
             evidence = evidence with
             {
                 Found = stored.ClusterId,
@@ -47,10 +50,13 @@ internal static class EmbeddedHostBootstrapper
             int peersOfFirst = stored.Peers.Count(peer => peer.Key.Group == 0);
             if (peersOfFirst != options.Peers)
                 PeerHostLogMessages.PeersDiffer(log, 0, peersOfFirst, options.Peers);
+
             ClusterIdFile.Remember(options.Witness, stored.ClusterId);
             return stored;
         }
+
         PreviousStorageDetector.ThrowIfRefused(evidence with { IsRestore = options.Restore is not null }, options.Witness);
+
         // Create the durability markers first. The next start must recognize the cluster even if this process exits
         // before any peer has run.
         await new ClusterBootstrapper(options.Groups, options.State, options.Restore, options.Witness, log).CreateSharedAsync(

@@ -57,6 +57,7 @@ internal static class GroupBootstrapper
     {
         if (group == 0)
             return silo;
+
         Span<byte> made = stackalloc byte[20];
         silo.TryWriteBytes(made);
         BinaryPrimitives.WriteInt32LittleEndian(made[16..], group);

@@ -25,49 +25,58 @@ internal sealed partial class SiloBootstrapper
             Wait("The other servers belong to different clusters. Check which of them are configured with this cluster's name and secret.");
             return null;
         }
+
         if (known.Length > 0)
             return known[0];
+
         if (BootstrapProblem is { } emptied)
         {
             Wait(emptied);
             return null;
         }
+
         if (reported.Where(one => one.Answer is null).Select(one => one.Silo).ToArray() is { Length: > 0 } missing)
         {
             Wait($"No reachable server knows the cluster. A new cluster is bootstrapped when all of its servers are reachable. "
                 + $"Waiting for: {string.Join(", ", missing)}.");
             return null;
         }
+
         if (reported.FirstOrDefault(one => !one.Answer!.Silos.SequenceEqual(_silos)) is { Answer: { } differing } other)
         {
             Wait($"Server {other.Silo} is configured with the servers {string.Join(", ", differing.Silos)}, but this server "
                 + $"with {string.Join(", ", _silos)}. The list must be the same on all servers.");
             return null;
         }
+
         if (reported.FirstOrDefault(one => Math.Max(one.Answer!.Groups, 1) != options.Groups) is { Answer: { } counting } differs)
         {
             Wait($"Server {differs.Silo} is configured with Coordinator:Groups = {Math.Max(counting.Groups, 1)}, but this server with {options.Groups}. "
                 + $"The value must be the same on all servers.");
             return null;
         }
+
         if (reported.Select(one => RestoreOptionsComparer.Between(one.Silo, one.Answer!.Restore, _restore))
             .FirstOrDefault(why => why is not null) is { } disagreement)
         {
             Wait(disagreement);
             return null;
         }
+
         if (_silos.Length % 2 == 0)
         {
             Wait($"A new cluster requires an odd number of servers, but {_silos.Length} are configured. "
                 + $"An even number tolerates no additional failures. You can add more servers later.");
             return null;
         }
+
         if (_silos[0] == options.SiloId)
         {
             DateTimeOffset own = await database.ReadLatestTimeAsync(cancellationToken);
             DateTimeOffset latest = reported.Select(one => DateTimeOffset.FromUnixTimeMilliseconds(one.Answer!.TimeUs / 1000)).Append(own).Max();
             return Found(reported.ToDictionary(one => one.Silo, one => new Guid(one.Answer!.StorageId.Span)), latest);
         }
+
         Wait($"Waiting for server {_silos[0]} to bootstrap the cluster.");
         return null;
     }

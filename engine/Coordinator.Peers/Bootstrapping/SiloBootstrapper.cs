@@ -59,6 +59,7 @@ internal sealed partial class SiloBootstrapper(
                 $"The database belongs to server {silo.SiloId}, but this is server {options.SiloId}. "
                 + $"Correct Coordinator:Cluster:SiloId, or give this server its own database.");
         }
+
         if (silo.Bootstrap is not null)
             _known = Checked(ClusterBootstrap.Parser.ParseFrom(silo.Bootstrap));
         if (_stored is null && _known is { } found)
@@ -66,6 +67,7 @@ internal sealed partial class SiloBootstrapper(
             ClusterEvidence evidence = _evidence with { Found = new Guid(found.ClusterId.Span), IsRestore = found.Restore is not null };
             PreviousStorageDetector.ThrowIfRefused(evidence, options.Witness);
         }
+
         _stored = silo;
     }
 
@@ -81,6 +83,7 @@ internal sealed partial class SiloBootstrapper(
             return;
         if (RestoreOptionsComparer.With(_known!, _restore, isListed: true) is { } why)
             throw new GroupStartException(why);
+
         if (!await database.IsUntouchedAsync(GroupBootstrapper.FirstTerm, cancellationToken))
         {
             throw new GroupStartException(
@@ -99,10 +102,12 @@ internal sealed partial class SiloBootstrapper(
             Restore = _restore,
             TimeUs = time.GetUtcNow().ToUnixTimeMilliseconds() * 1000,
         };
+
         // Report the storage ID only after it is stored, because it must survive a restart. No silo can bootstrap the
         // cluster until this silo reports its storage ID.
         if (_stored is { } stored && BootstrapProblem is null)
             response.StorageId = ByteString.CopyFrom(stored.StorageId.ToByteArray());
+
         response.Silos.AddRange(_silos);
         return response;
     }
@@ -120,6 +125,7 @@ internal sealed partial class SiloBootstrapper(
             {
                 if (isInDoubt)
                     await ClaimAsync(cancellationToken);
+
                 isInDoubt = false;
                 if (await TrySettleAsync(cancellationToken) is { } settled)
                 {
@@ -133,6 +139,7 @@ internal sealed partial class SiloBootstrapper(
                 isInDoubt = true;
                 Wait($"The database is unavailable: {e.Message}");
             }
+
             await Task.Delay(RetryDelay, time, cancellationToken);
         }
     }
@@ -169,9 +176,11 @@ internal sealed partial class SiloBootstrapper(
         StoredSilo stored = _stored!;
         if (stored.Bootstrap is not null)
             return await ReadAsync(cancellationToken);
+
         ClusterBootstrap? bootstrap = _known ?? await RequestAsync(cancellationToken);
         if (bootstrap is null)
             return null;
+
         var clusterId = new Guid(bootstrap.ClusterId.Span);
         IReadOnlyList<NewPeer> own = PartIn(Checked(bootstrap), stored);
         if (own.Count == 0)
@@ -179,12 +188,15 @@ internal sealed partial class SiloBootstrapper(
             _known = bootstrap;
             return (clusterId, []);
         }
+
         StoredSilo settled = await _bootstrapper.StorePartAsync(database, stored, bootstrap, own, cancellationToken);
+
         // Publish the bootstrap record only after it is durable, because the other silos rely on it.
         _stored = settled;
         _known = bootstrap;
         if (_isBootstrapper)
             PeerHostLogMessages.ClusterFounded(log, clusterId, options.Groups, options.Groups * _silos.Length);
+
         PeerHostLogMessages.TookPart(log, clusterId, own.Count);
         _bootstrapper.LogRestored(bootstrap.Index);
         return await ReadAsync(cancellationToken);
@@ -202,6 +214,7 @@ internal sealed partial class SiloBootstrapper(
         bool isListed = GroupBootstrapper.Lists(bootstrap, stored);
         if (RestoreOptionsComparer.With(bootstrap, _restore, isListed) is { } why)
             throw new GroupStartException(why);
+
         return isListed ? GroupBootstrapper.PartOf(bootstrap, stored, options.Restore) : [];
     }
 

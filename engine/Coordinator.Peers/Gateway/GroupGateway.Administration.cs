@@ -28,9 +28,12 @@ public partial class GroupGateway
                 Message = $"The request is for group {request.Group}, but this gateway serves group {_group}.",
             };
         }
+
         // Any silo with a peer can describe the group, but only the leader's silo can change it.
-        if (_others is null || (request.RequestCase == ClusterRequest.RequestOneofCase.Describe && _peers.Count > 0))
+        bool isLocalDescription = request.RequestCase == ClusterRequest.RequestOneofCase.Describe && _peers.Count > 0;
+        if (_others is null || isLocalDescription)
             return await AdministerLocallyAsync(request, abandoned);
+
         ServingPeer? leader;
         ClusterAnswer response;
         do
@@ -41,9 +44,11 @@ public partial class GroupGateway
                 : await AdministerLocallyAsync(request, abandoned);
         }
         while (!origin.IsForwarded && await ShouldRerouteAsync(leader, response.Error, LocateLeader, abandoned));
+
         // A silo that received a forwarded request and has no local leader cannot conclude that the quorum is lost.
         // Return NotLeader, so that the forwarding silo keeps looking for the leader.
-        return origin.IsForwarded && leader is null && response.Error == ErrorCode.NoQuorum ? GroupAdminRequestHandler.Rejected(ErrorCode.NotLeader) : response;
+        bool lacksLocalLeader = leader is null && response.Error == ErrorCode.NoQuorum;
+        return origin.IsForwarded && lacksLocalLeader ? GroupAdminRequestHandler.Rejected(ErrorCode.NotLeader) : response;
     }
 
     private async Task<ClusterAnswer> AdministerLocallyAsync(ClusterRequest request, CancellationToken abandoned)

@@ -49,6 +49,7 @@ public partial class GroupGateway
             };
         }
         while (await ShouldRerouteAsync(leader, response.Result.Error, LocateLeader, abandoned));
+
         return response;
     }
 
@@ -57,9 +58,11 @@ public partial class GroupGateway
         var future = new AwaitableCommand(command);
         if (!leader.TryPost(future))
             return Rejected(FullCode, OverloadedText);
+
         CommandAnswer response = command.OperationCase == Command.OperationOneofCase.AcquireLock
             ? await _grants.WaitAsync(command, future, leader, origin.StartedAt, abandoned)
             : await future.Response.WaitAsync(abandoned);
+
         // A wait that the gateway cancels during the grace period met no holder, so it ends as a wait that expires.
         if (response.Result?.Error == ErrorCode.LockNotAcquired && command.AcquireLock is { WaitUs: > 0 } && leader.Status.HeldBackUntilMs > 0)
             response.Result = new CommandResult { Error = ErrorCode.GrantsHeldBack };
@@ -67,6 +70,7 @@ public partial class GroupGateway
             response.Message = grace;
         else if (response.Result?.Error is ErrorCode.OutcomeUnknown or ErrorCode.NoQuorum)
             response.Message = WithOutage(response.Message.Length > 0 ? response.Message : ErrorText.Of(response.Result.Error));
+
         return response;
     }
 

@@ -27,6 +27,7 @@ public partial class GroupGateway
     {
         if (request.Relay && Leader() is null && _others?.LeadersSilo(LocalStatus()) is { } leaders)
             return await _forwarder!.RequestAsync(leaders, new ForwardedRequest(request) { Relay = false }, abandoned);
+
         RequestOrigin origin = new(_time.GetTimestamp(), IsForwarded: true);
         var response = new ForwardedAnswer { Last = true };
         switch (request.RequestCase)
@@ -54,6 +55,7 @@ public partial class GroupGateway
                 };
                 break;
         }
+
         return response;
     }
 
@@ -67,9 +69,11 @@ public partial class GroupGateway
             Message = response.Failure?.Message ?? "",
         };
         reported.LeaderHint = _others!.UrlOf(silo);
+
         // The remote silo is stopping and proposed nothing, so retry with the next leader.
         if (reported.Result.Error == ErrorCode.Stopping)
             reported.Result.Error = ErrorCode.NotLeader;
+
         // This silo has already validated the command. If the leader rejects it as invalid, the leader must be running
         // an older version that does not support it.
         if (FeatureLevels.Required(command) > FeatureLevels.First && reported.Result.Error == ErrorCode.InvalidRequest)
@@ -77,6 +81,7 @@ public partial class GroupGateway
             reported.Result.Error = ErrorCode.MemberNotUpgraded;
             reported.Message = ErrorText.Of(ErrorCode.MemberNotUpgraded);
         }
+
         return reported;
     }
 
@@ -89,6 +94,7 @@ public partial class GroupGateway
             Error = CodeOf(response),
             Message = response.Failure?.Message ?? "",
         };
+
         // A lost read has no side effects, so it can be retried.
         reported.Error = MapToRetryable(reported.Error);
         reported.LeaderHint = _others!.UrlOf(silo);
@@ -100,6 +106,7 @@ public partial class GroupGateway
         ForwardedAnswer response = await _forwarder!.RequestAsync(silo, new ForwardedRequest { KeepAlive = keepAlive, Relay = NeedsRelay }, abandoned);
         KeepAliveAnswer reported =
             response.KeepAlive ?? new KeepAliveAnswer { SessionId = keepAlive.SessionId, Error = CodeOf(response) };
+
         // Keep-alives are idempotent, so a lost one can be retried.
         reported.Error = MapToRetryable(reported.Error);
         return reported;
@@ -116,12 +123,14 @@ public partial class GroupGateway
             watch = watch.Clone();
             watch.Config.AfterKey = "";
         }
+
         // The response can take a long time, because the remote silo responds only when the watched data changes. Stop
         // waiting if this silo shuts down.
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _stopping.Token);
         try
         {
             ForwardedAnswer response = await _forwarder!.RequestAsync(silo, new ForwardedRequest { Watch = watch }, either.Token);
+
             // If the response is lost, the watch position does not advance, so the same events are requested again.
             return response.WatchPage ?? new WatchPage
             {
@@ -141,6 +150,7 @@ public partial class GroupGateway
         ForwardedAnswer response = await _others!.RequestAsync(silo, new ForwardedRequest { Cluster = cluster, Relay = NeedsRelay }, abandoned);
         ClusterAnswer reported =
             response.Cluster ?? new ClusterAnswer { Error = CodeOf(response), Message = response.Failure?.Message ?? "" };
+
         // A leader that runs an older version rejects the request to confirm an upgrade as invalid.
         return cluster.ConfirmUpgrade is not null && reported.Error == ErrorCode.InvalidRequest
             ? new ClusterAnswer

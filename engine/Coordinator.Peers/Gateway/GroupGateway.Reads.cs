@@ -39,6 +39,7 @@ public partial class GroupGateway
             };
         }
         while (await ShouldRerouteAsync(reader, response.Error, locate, abandoned));
+
         return response;
     }
 
@@ -67,6 +68,7 @@ public partial class GroupGateway
         while (await ShouldRerouteAsync(leader, response.Error, LocateLeader, abandoned));
         if (response.Error == ErrorCode.SessionNotFound)
             _sessions.Ended(request.SessionId, "not found");
+
         return response;
     }
 

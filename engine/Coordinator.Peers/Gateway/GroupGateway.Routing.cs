@@ -25,12 +25,13 @@ public partial class GroupGateway
         foreach (PeerLoop peer in _peers)
         {
             ReplicaStatus status = peer.Status;
-            if (status.Service == ServiceState.Running && status.Role == Raft.RaftState.Leader
-                && (leader is null || status.Term > leader.Status.Term))
-            {
+            if (status is not { Service: ServiceState.Running, Role: Raft.RaftState.Leader })
+                continue;
+
+            if (leader is null || status.Term > leader.Status.Term)
                 leader = peer;
-            }
         }
+
         return leader;
     }
 
@@ -53,6 +54,7 @@ public partial class GroupGateway
             TaskCompletionSource changed = _changed;
             TimeSpan left = origin.IsForwarded ? TimeSpan.Zero : _leaderTimeout - _time.GetElapsedTime(origin.StartedAt);
             ServingPeer? target = locate();
+
             // Do not return a remote silo after the leader timeout has elapsed. Otherwise, a silo that keeps responding
             // with NotLeader would be retried forever.
             if (target is ServingPeer.Local || (target is not null && left > TimeSpan.Zero))
@@ -62,6 +64,7 @@ public partial class GroupGateway
             if (!await SingleThreadTaskCombinators.WaitAsync(changed.Task, left, _time, abandoned))
                 return null;
         }
+
         return null;
     }
 
@@ -79,6 +82,7 @@ public partial class GroupGateway
     {
         if (asked is null || !ShouldRetryOnAnotherLeader(code))
             return false;
+
         TaskCompletionSource changed = _changed;
         if (locate(false) == asked)
             await ChangedAsync(changed, abandoned);
@@ -137,6 +141,7 @@ public partial class GroupGateway
             if (best is null || GroupStatusView.Rank(status).CompareTo(GroupStatusView.Rank(best)) > 0)
                 best = status;
         }
+
         return best;
     }
 

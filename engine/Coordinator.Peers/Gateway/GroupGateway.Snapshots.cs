@@ -36,6 +36,7 @@ public partial class GroupGateway
             return Unsaved(ErrorCode.InvalidRequest, $"The request is for group {group}, but this gateway serves group {_group}.");
         if (!SnapshotRequestLimiter.TryTake())
             return Unsaved(ErrorCode.SnapshotInProgress, ErrorText.Of(ErrorCode.SnapshotInProgress));
+
         SavedGroup? saved = null;
         AwaitableSnapshotRequest? asked = null;
         try
@@ -45,13 +46,19 @@ public partial class GroupGateway
             {
                 if (await FindAsync(allowsStale ? LocateStaleSnapshotSource : LocateSnapshotSource, origin, abandoned) is not ServingPeer.Local target)
                     return allowsStale ? Unsaved(ErrorCode.NoQuorum, NoLoadedDataText) : GetNotLocalReason(origin);
+
                 var future = new AwaitableSnapshotRequest { AllowsStale = allowsStale };
                 if (!target.Peer.TryPost(future))
                     return Unsaved(FullCode, OverloadedText);
+
                 asked = future;
                 SaveOutcome outcome = await future.Outcome.InCallerContext().WaitAsync(abandoned);
                 if (outcome.State is not null)
-                    return saved = new SavedGroup(ErrorCode.Ok, "", outcome.State, ReleaseSnapshotSlot);
+                {
+                    saved = new SavedGroup(ErrorCode.Ok, "", outcome.State, ReleaseSnapshotSlot);
+                    return saved;
+                }
+
                 if (!await ShouldRerouteAsync(target, outcome.Error, LocateReader, abandoned))
                     return Unsaved(outcome.Error, outcome.Message);
             }

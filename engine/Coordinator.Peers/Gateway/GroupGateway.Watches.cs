@@ -39,6 +39,7 @@ public partial class GroupGateway
     {
         ArgumentNullException.ThrowIfNull(watch);
         var position = new WatchPosition(watch);
+
         // Distribute watches over the replicas in round-robin order. A watch moves to another replica only when its
         // current replica can no longer serve it.
         int turn = Interlocked.Increment(ref _watchesBegun);
@@ -60,10 +61,12 @@ public partial class GroupGateway
                     yield return rejection;
                     yield break;
                 }
+
                 turn++;
                 await ChangedAsync(changed, abandoned);
                 continue;
             }
+
             unservedSince = null;
             page = WatchPageSplitter.WithoutDelivered(page, position.Next());
             position.Advance(page);
@@ -81,6 +84,7 @@ public partial class GroupGateway
         Volatile.Write(ref _isMovingWatches, false);
         if (!IsCutFromLeader)
             return;
+
         RejectWatchesWithoutLeader();
     }
 
@@ -91,6 +95,7 @@ public partial class GroupGateway
     private void TrackLeaderForWatches()
     {
         long changes;
+
         // Repeat after a concurrent change, whose result this call might have overwritten.
         do
         {
@@ -141,6 +146,7 @@ public partial class GroupGateway
             : null;
         if (page is null)
             return new WatchPage { Position = EmptyPosition(), Error = ErrorCode.NotLeader, Message = NoReplicaText };
+
         // Split the events into frames only if the forwarding silo can resume in the middle of a revision. A silo of an
         // older version cannot resume there, and therefore cannot receive a revision that exceeds the maximum frame
         // size.
@@ -156,6 +162,7 @@ public partial class GroupGateway
         var future = new AwaitableWatchRequest(watch);
         if (!peer.TryPost(future))
             return null;
+
         try
         {
             return await future.Page.WaitAsync(abandoned);
@@ -176,6 +183,7 @@ public partial class GroupGateway
             return new ServingPeer.Local(peer);
         if (NextSilo() is { } silo)
             return new ServingPeer.Remote(silo);
+
         return FindServing(turn) is { } behind ? new ServingPeer.Local(behind) : null;
     }
 
@@ -191,6 +199,7 @@ public partial class GroupGateway
             if (serves(peer))
                 return peer;
         }
+
         return null;
     }
 

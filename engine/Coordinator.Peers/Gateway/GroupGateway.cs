@@ -135,10 +135,13 @@ public partial class GroupGateway : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(who);
         if (who.Operator)
             return null;
+
         var query = new Query { Identity = who, Serializable = isSerializable, CheckAccess = new CheckAccess { Permission = permission } };
         if (QueryRules.Check(query) is { } rejection)
             return new QueryAnswer { Error = rejection.Code, Message = rejection.Message };
+
         QueryAnswer response = await QueryAsync(query, abandoned);
+
         // The query is valid, so InvalidRequest means that the group runs an older version without access checks. Such
         // a group has no access policy, so the operation is allowed.
         return response.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : response;
@@ -217,11 +220,13 @@ public partial class GroupGateway : IAsyncDisposable
     internal void LeadershipChanged()
     {
         Interlocked.Increment(ref _changes);
-        Interlocked.Exchange(
-            ref _changed, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
+        TaskCompletionSource awaited = Interlocked.Exchange(ref _changed, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+        awaited.TrySetResult();
         _forwarder?.LeadershipChanged();
+
         if (IsCutFromLeader && !Interlocked.Exchange(ref _isMovingWatches, true))
             RunInBackground(MoveWatchesAsync());
+
         TrackLeaderForWatches();
     }
 
@@ -261,6 +266,7 @@ public partial class GroupGateway : IAsyncDisposable
     {
         if (work.IsCompletedSuccessfully)
             return;
+
         _background.TryAdd(work, true);
         work.ContinueWith(
             done => _background.TryRemove(done, out _), CancellationToken.None,

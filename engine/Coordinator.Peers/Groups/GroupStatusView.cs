@@ -132,8 +132,9 @@ internal sealed class GroupStatusView
     public bool HasLeft(PeerId peer, Guid? storageId)
     {
         ByteString? storage = storageId is { } id ? ByteString.CopyFrom(id.ToByteArray()) : null;
-        return _facts.Any(fact => fact.DeparturesKnown && fact.NextPeerId > peer.Value
-            && !fact.Members.Any(member => member.PeerId == peer.Value && (storage is null || member.StorageId == storage)));
+        return _facts.Any(fact => fact.DeparturesKnown && fact.NextPeerId > peer.Value && !fact.Members.Any(IsThisPeer));
+
+        bool IsThisPeer(MemberFact member) => member.PeerId == peer.Value && (storage is null || member.StorageId == storage);
     }
 
     /// <summary>

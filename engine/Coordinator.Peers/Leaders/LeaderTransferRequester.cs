@@ -29,15 +29,24 @@ internal sealed class LeaderTransferRequester(
             PeerId leader = view().Leader;
             if (IsDone(leader, wanted, first))
                 return null;
+
             // The target can win its election after the view was read. The next view then shows it.
-            if (gateway.Leader() is { } here && (wanted.IsNone ? here.Peer == (first ??= here.Peer) : here.Peer != wanted))
+            if (gateway.Leader() is { } here)
             {
-                if (Target(here, wanted) is not { } target)
-                    return Rejection(here, wanted);
-                here.Post(replica => replica.TransferLeadership(target));
+                first ??= here.Peer;
+                bool mustTransfer = wanted.IsNone ? here.Peer == first : here.Peer != wanted;
+                if (mustTransfer)
+                {
+                    if (Target(here, wanted) is not { } target)
+                        return Rejection(here, wanted);
+
+                    here.Post(replica => replica.TransferLeadership(target));
+                }
             }
+
             if (time.GetElapsedTime(startedAt) >= limit)
                 return TooLate(wanted, leader);
+
             await gateway.WaitForChangeAsync(
                 () => IsDone(view().Leader, wanted, first), RetryDelay, abandoned);
         }
@@ -46,8 +55,15 @@ internal sealed class LeaderTransferRequester(
     /// <summary>Returns whether another peer can take over leadership now.</summary>
     public bool IsPossible(PeerLoop leader) => Target(leader, PeerId.None) is not null;
 
-    private static bool IsDone(PeerId leader, PeerId wanted, PeerId? first) =>
-        !leader.IsNone && (wanted.IsNone ? first is { } from && leader != from : leader == wanted);
+    private static bool IsDone(PeerId leader, PeerId wanted, PeerId? first)
+    {
+        if (leader.IsNone)
+            return false;
+        if (!wanted.IsNone)
+            return leader == wanted;
+
+        return first is { } former && leader != former;
+    }
 
     /// <summary>Selects the transfer target, or returns <see langword="null"/> if no matching peer can lead.</summary>
     private PeerId? Target(PeerLoop leader, PeerId wanted)
@@ -55,8 +71,9 @@ internal sealed class LeaderTransferRequester(
         GroupStatusView now = view();
         GroupMembership membership = leader.Status.Membership;
         return membership.Peers
-            .Where(peer => peer.Id != leader.Peer && (wanted.IsNone || peer.Id == wanted)
-                && membership.ConfState.Voters.Contains(peer.Id) && others?.IsStopping(others.SiloOf(peer)) != true)
+            .Where(peer => peer.Id != leader.Peer && membership.ConfState.Voters.Contains(peer.Id))
+            .Where(peer => wanted.IsNone || peer.Id == wanted)
+            .Where(peer => others?.IsStopping(others.SiloOf(peer)) != true)
             .Select(now.FactOf)
             // Accept the state "leader" too, because the report of a peer that has just lost leadership can be stale.
             .Where(fact => fact is { State: "follower" or "candidate" or "leader" })
@@ -76,6 +93,7 @@ internal sealed class LeaderTransferRequester(
             return GroupAdminRequestHandler.Rejected(ErrorCode.PeerNotFound, $"Peer {wanted} is not a member of the group.");
         if (!membership.ConfState.Voters.Contains(wanted))
             return GroupAdminRequestHandler.Rejected(ErrorCode.PeerNotFound, $"Peer {wanted} cannot become the leader because it is a learner.");
+
         string state = view().FactOf(peer)?.State ?? "unreachable";
         return GroupAdminRequestHandler.Rejected(ErrorCode.PeerChangeRefused, $"Peer {wanted} cannot become the leader because it is {state}.");
     }

@@ -30,6 +30,7 @@ internal static class LostLeaderHandler
         follower.Post(replica => replica.ForgetLeader(leader));
         if (!status.Membership.ConfState.Voters.Contains(follower.Peer))
             return;
+
         _ = CampaignAsync(follower, (Turn * CountEarlierTurns(follower, status, leader, isUp)) + (MaxJitter * Random.Shared.NextDouble()), time);
     }
 
@@ -80,15 +81,19 @@ internal static class LostLeaderHandler
     /// <param name="candidateTerm">Returns the term in which the peer is a candidate, or 0.</param>
     internal static async Task<bool> IsVoteSplitAsync(Func<long> candidateTerm, TimeProvider time)
     {
-        (long term, int repeated) = (0, 0);
+        long term = 0;
+        int repeated = 0;
         for (int check = 0; check < MaxChecks; check++)
         {
             long current = candidateTerm();
-            (term, repeated) = (current, current == term ? repeated + 1 : 1);
+            repeated = current == term ? repeated + 1 : 1;
+            term = current;
             if (term != 0 && repeated == ChecksOfSplitVote)
                 return true;
+
             await Task.Delay(CheckInterval, time);
         }
+
         return false;
     }
 
@@ -101,9 +106,10 @@ internal static class LostLeaderHandler
     }
 
     private static int CountEarlierTurns(PeerLoop follower, ReplicaStatus status, PeerId leader, Func<PeerRecord, bool> isUp) =>
-        status.Membership.Peers.Count(other => other.Id != leader && other.Id != follower.Peer
-            && TurnOf(other.Id, follower, status) < TurnOf(follower.Peer, follower, status)
-            && status.Membership.ConfState.Voters.Contains(other.Id) && isUp(other));
+        status.Membership.Peers
+            .Where(other => other.Id != leader && other.Id != follower.Peer)
+            .Where(other => TurnOf(other.Id, follower, status) < TurnOf(follower.Peer, follower, status))
+            .Count(other => status.Membership.ConfState.Voters.Contains(other.Id) && isUp(other));
 
     private static int TurnOf(PeerId peer, PeerLoop follower, ReplicaStatus status) =>
         LeaderElectionOrder.Of(peer, follower.Key.Group, status.Membership);

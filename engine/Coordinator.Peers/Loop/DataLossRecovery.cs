@@ -21,10 +21,15 @@ internal static class DataLossRecovery
     /// activation. <c>pg_upgrade</c> assigns a new system identifier, starts at timeline 1 and keeps the rows. Before
     /// PostgreSQL 15, the tool also changes the database's OID.
     /// </summary>
-    public static bool MayBeUpgrade(LoadedPeer loaded, StorageEvidence evidence) =>
-        evidence.File?.Moment is { System: not 0 } last && evidence.VerdictOn(loaded) is null
-        && loaded.Moment.System != last.System && loaded.Moment.Timeline <= 1
-        && (last.Origin == 0 || DatabaseCopyDetector.HaveSameTransaction(loaded.Moment.Origin, last.Origin));
+    public static bool MayBeUpgrade(LoadedPeer loaded, StorageEvidence evidence)
+    {
+        if (evidence.File?.Moment is not { System: not 0 } last || evidence.VerdictOn(loaded) is not null)
+            return false;
+
+        bool isNewSystem = loaded.Moment.System != last.System && loaded.Moment.Timeline <= 1;
+        bool hasSameRows = last.Origin == 0 || DatabaseCopyDetector.HaveSameTransaction(loaded.Moment.Origin, last.Origin);
+        return isNewSystem && hasSameRows;
+    }
 
     /// <summary>
     /// Creates the peers' new stored state after possible data loss, and computes the grace period during which no

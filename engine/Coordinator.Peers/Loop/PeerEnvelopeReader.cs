@@ -39,11 +39,14 @@ internal static class PeerEnvelopeReader
             return $"The storage ID must have {StorageIdBytes} bytes, but has {wire.StorageId.Length}.";
         if (!IsPeer(wire.From) || !IsPeer(wire.To))
             return $"The envelope's sender ({wire.From}) or receiver ({wire.To}) is not a valid peer ID.";
-        if (wire.Group < 0 || wire.Epoch < 0 || wire.ReceiverEpoch < 0 || wire.CommitIndex < 0 || wire.CommitTerm < 0
-            || wire.SupportedLevel < 0 || wire.CheckIndex < 0 || wire.PromisedWriteSeq < 0 || wire.PurgedIndex < 0)
-        {
+
+        ReadOnlySpan<long> numbers =
+        [
+            wire.Group, wire.Epoch, wire.ReceiverEpoch, wire.CommitIndex, wire.CommitTerm,
+            wire.SupportedLevel, wire.CheckIndex, wire.PromisedWriteSeq, wire.PurgedIndex,
+        ];
+        if (HasNegative(numbers))
             return "The envelope contains a negative number.";
-        }
 
         return Problem(message) ?? SeenProblem(wire) ?? EntryProblem(message) ?? SnapshotProblem(message);
     }
@@ -56,10 +59,21 @@ internal static class PeerEnvelopeReader
             return $"A message of type {(MessageType)message.Type} is local to its peer and cannot be sent.";
         if (!IsPeerOrNone(message.To) || !IsPeerOrNone(message.From) || !IsPeerOrNone(message.Vote))
             return "The message contains an invalid peer ID.";
-        return message.Term < 0 || message.LogTerm < 0 || message.Index < 0 || message.Commit < 0 || message.RejectHint < 0
-            || message.ClockUs < 0
-            ? "The message contains a negative number."
-            : null;
+        if (HasNegative([message.Term, message.LogTerm, message.Index, message.Commit, message.RejectHint, message.ClockUs]))
+            return "The message contains a negative number.";
+
+        return null;
+    }
+
+    private static bool HasNegative(ReadOnlySpan<long> numbers)
+    {
+        foreach (long number in numbers)
+        {
+            if (number < 0)
+                return true;
+        }
+
+        return false;
     }
 
     private static string? EntryProblem(PeerMessage message)

@@ -102,6 +102,7 @@ public sealed class PeerLoop : IAsyncDisposable
         Database = database;
         Memory = options.Memory;
         DatabaseStart = activated.Loaded.DatabaseStart;
+
         _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence) { Clocks = activated.Clocks };
         SnapshotLoadLimiter.OfProcess.Release(Key);
@@ -110,17 +111,21 @@ public sealed class PeerLoop : IAsyncDisposable
         {
             IsOnlyPeer = () => IsAlone,
         };
+
         _status = _replica.GetStatus();
         if (_status.Service is ServiceState.Stopped or ServiceState.Quarantined)
             PeerHostLogMessages.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
+
         _outgoing = new MessageCoalescer(Send, PostTick, time);
         _ticks = new PeerTickSubscription(options, PostTick, time);
         database.AddRunningPeer(this);
+
         // Opening a connection can need the thread pool, which might be starved by the time of the first read.
         if (IsAlone)
             database.ConnectForEpochReads(Key);
         if (activated.HasUnprovenDamage)
             _storage.BeginDamageChecks();
+
         // Subscribe last, because a tick can start the first turn immediately.
         _ticks.Follow(_replica, IsSelfContained, hasTicked: false);
         database.Outage.Changed += PostTick;
@@ -163,7 +168,9 @@ public sealed class PeerLoop : IAsyncDisposable
     /// Whether the peer has stopped and must be activated again, to recover from a database rollback or because its
     /// suspected damage was refuted.
     /// </summary>
-    internal bool IsToBeRenewed => _needsNewVerdict || _isDamageRefuted || (RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 });
+    internal bool IsToBeRenewed => _needsNewVerdict || _isDamageRefuted || RecoversFromRollback;
+
+    private bool RecoversFromRollback => RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 };
 
     /// <summary>
     /// A callback that runs at the end of each loop iteration, after the peer's status is published. The callback may
@@ -192,6 +199,7 @@ public sealed class PeerLoop : IAsyncDisposable
     {
         if (Interlocked.Increment(ref _messages) <= MaxMessages && _inbox.TryAdd(new PeerLoopInput.FromPeer(envelope)))
             return true;
+
         Interlocked.Decrement(ref _messages);
         return false;
     }
@@ -279,6 +287,7 @@ public sealed class PeerLoop : IAsyncDisposable
             hasTicked |= input is PeerLoopInput.Tick;
             Feed(input);
         }
+
         _replica.InputsEnded(NowUs());
         Execute(_replica.EndTurn());
         _ticks.Follow(_replica, IsSelfContained, hasTicked);
@@ -298,7 +307,7 @@ public sealed class PeerLoop : IAsyncDisposable
                 request.SubmitTo(_replica);
                 break;
             case PeerLoopInput.Call call:
-                call.Create(_replica);
+                call.Invoke(_replica);
                 break;
             case PeerLoopInput.WriteEnded write:
                 _replica.WriteEnded(write.Epoch, write.Outcome);
@@ -329,11 +338,7 @@ public sealed class PeerLoop : IAsyncDisposable
                 _replica.Halt(ServiceState.Suspended, "The database has failed over, and might have lost the changes of another instance.");
                 break;
             case PeerLoopInput.DurabilityMarkerRecorded recorded:
-                // The first activation is excluded, because a new group has its own order of candidates.
-                bool isLongCheck = _replica.Service == ServiceState.Comparing && recorded.Mark.Epoch > 1 && NowUs() >= _electionTimeoutUs;
-                _replica.WitnessRecorded(recorded.Mark);
-                if (isLongCheck && _replica.Service == ServiceState.Running)
-                    LostLeaderHandler.CampaignAfterLongCheck(this, _replica, _time);
+                OnDurabilityMarkerRecorded(recorded.Mark);
                 break;
             case PeerLoopInput.RolledBack rolledBack:
                 _replica.WentBack(rolledBack.Why);
@@ -358,6 +363,19 @@ public sealed class PeerLoop : IAsyncDisposable
         }
     }
 
+    /// <summary>Lets the replica end its rollback check, and starts an election soon if that check took long.</summary>
+    private void OnDurabilityMarkerRecorded(StorageMark mark)
+    {
+        // The first activation is excluded, because a new group has its own order of candidates.
+        bool isRestartCheck = _replica.Service == ServiceState.Comparing && mark.Epoch > 1;
+        bool isLongCheck = isRestartCheck && NowUs() >= _electionTimeoutUs;
+
+        _replica.WitnessRecorded(mark);
+
+        if (isLongCheck && _replica.Service == ServiceState.Running)
+            LostLeaderHandler.CampaignAfterLongCheck(this, _replica, _time);
+    }
+
     private void Resume(PeerLoopInput.Reactivated reactivated)
     {
         _replica.Reactivated(reactivated.Loaded);
@@ -376,6 +394,7 @@ public sealed class PeerLoop : IAsyncDisposable
     {
         if (effects.Persist is null && _replica.LongestHolds == _reportedHolds)
             return;
+
         _reportedHolds = _replica.LongestHolds;
         _failovers?.OnServing(_reportedHolds);
     }
@@ -383,23 +402,56 @@ public sealed class PeerLoop : IAsyncDisposable
     private void Execute(ReplicaEffects effects)
     {
         ReportHolds(effects);
+        BeginIo(effects);
+
+        // Publish the status before sending the responses. A caller that has received a response then also sees the
+        // effect of its request in the status.
+        ReplicaStatus before = _status;
+        PublishStatus();
+        DeliverResponses(effects);
+
+        LogWarnings(effects);
+        if (effects.LeadershipChanged)
+        {
+            PeerHostLogMessages.PeerChanged(_log, before, _status, IsTakeoverRoutine);
+            _leadershipChanged();
+        }
+
+        if (_status.StateDisputed && !before.StateDisputed)
+            PeerHostLogMessages.StateDisputed(_log, Key);
+
+        TurnEnded?.Invoke();
+    }
+
+    /// <summary>Sends the turn's messages and starts its storage work.</summary>
+    private void BeginIo(ReplicaEffects effects)
+    {
         foreach (Envelope envelope in effects.Send)
             _outgoing.Send(envelope);
         _outgoing.EndTurn();
+
         _storage.Begin(effects);
-        if (effects.Completed.Count + effects.Answered.Count + effects.WatchesAnswered.Count + effects.KeptAlive.Count >= ManyResponses)
+        int responses = effects.Completed.Count + effects.Answered.Count + effects.WatchesAnswered.Count + effects.KeptAlive.Count;
+        if (responses >= ManyResponses)
             Database.Threads.HandOver();
-        // Publish the status before sending the responses. A caller that has received a response then also sees the
-        // effect of its request in the status.
-        ReplicaStatus before = _status, status = _replica.GetStatus();
-        _status = status.Service is ServiceState.Running or ServiceState.Suspended && Database.Outage.Problem is { } problem
-            ? status with { Detail = problem }
-            : status;
+    }
+
+    /// <summary>Publishes the replica's status, with the details that only the host knows.</summary>
+    private void PublishStatus()
+    {
+        ReplicaStatus status = _replica.GetStatus();
+        bool usesDatabase = status.Service is ServiceState.Running or ServiceState.Suspended;
+        _status = usesDatabase && Database.Outage.Problem is { } problem ? status with { Detail = problem } : status;
+
         // A host that observes only the published status learns from this change that it must activate the peer again.
         if (_isDamageRefuted)
             _status = status with { Detail = "The stored data is readable again, and the store is reopening." };
         if (status.IsReplaced && !IsTakeoverRoutine)
             _status = status with { Detail = $"{status.Detail} Another server uses the same database. Stop one of the two servers." };
+    }
+
+    private void DeliverResponses(ReplicaEffects effects)
+    {
         foreach ((CommandTicket ticket, long waitIndex) in effects.Queued)
             (ticket as AwaitableCommand)?.SetQueued(waitIndex);
         foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
@@ -412,26 +464,27 @@ public sealed class PeerLoop : IAsyncDisposable
             ((AwaitableSnapshotRequest)ticket).SetOutcome(outcome);
         foreach ((KeepAliveTicket ticket, KeepAliveAnswer response) in effects.KeptAlive)
             ((AwaitableKeepAlive)ticket).SetResponse(response);
+
         foreach (EndedSession session in effects.SessionsEnded)
             _sessionEnded(session);
+    }
+
+    private void LogWarnings(ReplicaEffects effects)
+    {
         foreach (ReplicaWarning warning in effects.Warnings)
             PeerHostLogMessages.Warn(_log, Key.ToString(), warning, Database.Outage);
-        if (effects.WitnessedIndex != 0 && (_rollbackLoggedAt is not { } reported || _time.GetElapsedTime(reported) > RollbackLogInterval))
+
+        if (effects.WitnessedIndex != 0 && IsRollbackWarningDue())
         {
             _rollbackLoggedAt = _time.GetTimestamp();
             PeerHostLogMessages.CallerHasSeenMore(_log, Key.Group, effects.WitnessedIndex, _status.AppliedIndex);
         }
+
         if (effects.WentBack is { } why && !IsToBeRenewed)
             PeerHostLogMessages.StorageWentBack(_log, Key, why);
-        if (effects.LeadershipChanged)
-        {
-            PeerHostLogMessages.PeerChanged(_log, before, _status, IsTakeoverRoutine);
-            _leadershipChanged();
-        }
-        if (_status.StateDisputed && !before.StateDisputed)
-            PeerHostLogMessages.StateDisputed(_log, Key);
-        TurnEnded?.Invoke();
     }
+
+    private bool IsRollbackWarningDue() => _rollbackLoggedAt is not { } loggedAt || _time.GetElapsedTime(loggedAt) > RollbackLogInterval;
 
     private void Send(Envelope envelope)
     {

@@ -35,7 +35,7 @@ internal abstract record PeerLoopInput
     }
 
     /// <summary>A call that the loop makes on its replica on behalf of another thread.</summary>
-    internal sealed record Call(Action<ReplicaMachine> Create) : PeerLoopInput;
+    internal sealed record Call(Action<ReplicaMachine> Invoke) : PeerLoopInput;
 
     internal sealed record WriteEnded(long Epoch, WriteOutcome Outcome) : PeerLoopInput;
 

@@ -48,6 +48,7 @@ internal sealed class PeerStorageWorker(
     {
         if (_lateCopies is null)
             database.Identity.Observed += IdentityObserved;
+
         _lateCopies ??= GuardAsync(ReadLateCopiesAsync());
         if (effects.Persist is { } write)
             BeginWrite(write);
@@ -59,6 +60,7 @@ internal sealed class PeerStorageWorker(
             _cleaning = StartAfter(_cleaning, DeleteOldSnapshotsAsync, inForce);
         if (effects.RecordWitness is { } record)
             _recording = StartAfter(_recording, RecordAsync, record);
+
         // A reactivation can determine whether the pending write committed only after that call has returned.
         if (effects.Reactivate is { } request)
             _reactivation = StartAfter(_write, ReactivateAsync, request);
@@ -133,9 +135,11 @@ internal sealed class PeerStorageWorker(
                 committed?.Invoke(write);
                 _verifier.Committed(write);
             }
+
             WriteLatencyMetrics.WriteEnded(begunAt, write.Entries.Count);
             if (outcome != WriteOutcome.Committed && database.Outage.Description is null)
                 PeerHostLogMessages.WriteInDoubt(log, key.ToString(), write.Epoch, write.WriteSeq, outcome);
+
             post(new PeerLoopInput.WriteEnded(write.Epoch, outcome));
         }
         catch (Exception broken)
@@ -149,6 +153,7 @@ internal sealed class PeerStorageWorker(
         // A peer that writes nothing does not reactivate after a failover, and would not notice the new timeline.
         if (_hasEpochReadFailed && reading is not null)
             RequestVerification();
+
         _hasEpochReadFailed = reading is null;
         if (reading is null)
             _epochFailure = StartAfter(Task.CompletedTask, ReportEpochFailureAsync, epoch);
@@ -220,6 +225,7 @@ internal sealed class PeerStorageWorker(
             try
             {
                 StorageMark held = marker is null ? record.Mark : await marker.WriteAsync(record, _stopping.Token);
+
                 // If the stored marker records a later state than this activation has, report that conflict before
                 // reporting the marker write. The replica starts to participate in its group as soon as it learns that
                 // the marker was written.
@@ -227,9 +233,11 @@ internal sealed class PeerStorageWorker(
                     post(await ContradictedAsync(record.Mark, held));
                 else if (record.Verdict is null)
                     _verifier.Recorded(record);
+
                 post(new PeerLoopInput.DurabilityMarkerRecorded(record.Mark));
                 if (record.Verdict is not null && await _verifier.EndAsync(_stopping.Token))
                     post(new PeerLoopInput.LostOnNewTimeline());
+
                 return;
             }
             catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -254,9 +262,13 @@ internal sealed class PeerStorageWorker(
     /// </remarks>
     private async Task<PeerLoopInput> ContradictedAsync(StorageMark own, StorageMark held)
     {
-        EpochReading? reading;
-        while ((reading = await database.ReadEpochAsync(key)) is null)
+        EpochReading? reading = await database.ReadEpochAsync(key);
+        while (reading is null)
+        {
             await SingleThreadTaskCombinators.Delay(MinRetry, _time, _stopping.Token);
+            reading = await database.ReadEpochAsync(key);
+        }
+
         return reading.EpochOf(key) switch
         {
             null => Missing(),
@@ -289,13 +301,16 @@ internal sealed class PeerStorageWorker(
                     await ResumeOnNewTimelineAsync(loaded);
                     return;
                 }
+
                 if (result is not ActivationResult.Unavailable { Reason: var reason })
                 {
                     post(Outcome(result));
                     if (result is ActivationResult.Corrupt { IsUnproven: true })
                         await RecheckDamageAsync(_stopping.Token);
+
                     return;
                 }
+
                 PeerHostLogMessages.ReactivationWaits(log, key.ToString(), reason.Message);
                 await SingleThreadTaskCombinators.Delay(DatabaseConnectionPool.GetRetryDelay(reason, backoff), _time, _stopping.Token);
             }

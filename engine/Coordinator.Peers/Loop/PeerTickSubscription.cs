@@ -25,11 +25,16 @@ internal sealed class PeerTickSubscription(ReplicaOptions options, Action tick, 
     /// Whether the turn included a tick. Only such a turn slows the ticks down. A busy peer would otherwise replace its
     /// timer between every two requests, and the timer would never fire.
     /// </param>
-    public void Follow(ReplicaMachine replica, bool isAlone, bool hasTicked) => Use(
-        replica.IsQuiesced ? null
-        : (hasTicked || _current == _slow) && replica.CanTickSlowly ? _slow
-        : isAlone ? _alone
-        : _withOthers);
+    public void Follow(ReplicaMachine replica, bool isAlone, bool hasTicked)
+    {
+        bool allowsSlowTicks = hasTicked || _current == _slow;
+        if (replica.IsQuiesced)
+            Use(null);
+        else if (allowsSlowTicks && replica.CanTickSlowly)
+            Use(_slow);
+        else
+            Use(isAlone ? _alone : _withOthers);
+    }
 
     public void Stop() => Use(null);
 

@@ -35,7 +35,11 @@ public sealed class TickSource
         lock (sources)
         {
             if (!sources.TryGetValue(period, out TickSource? source))
-                sources.Add(period, source = new TickSource(time, period));
+            {
+                source = new TickSource(time, period);
+                sources.Add(period, source);
+            }
+
             return source;
         }
     }
@@ -50,7 +54,9 @@ public sealed class TickSource
         {
             if (!_wanted.Add(tick))
                 return;
+
             _reported = null;
+
             // Do not capture the execution context of the request that happened to wake a group.
             using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
             _timer ??= _time.CreateTimer(_ => Tick(), null, PollIntervalAligner.Align(_period, _time), _period);
@@ -63,9 +69,11 @@ public sealed class TickSource
         {
             if (!_wanted.Remove(tick))
                 return;
+
             _reported = null;
             if (_wanted.Count > 0)
                 return;
+
             _timer?.Dispose();
             _timer = null;
         }
@@ -76,11 +84,13 @@ public sealed class TickSource
         // The timer does not wait for the previous callback, so skip a tick that would overlap it.
         if (Interlocked.Exchange(ref _isTicking, 1) != 0)
             return;
+
         Action[] reported;
         lock (_lock)
             reported = _reported ??= [.. _wanted];
         foreach (Action tick in reported)
             tick();
+
         Volatile.Write(ref _isTicking, 0);
     }
 }

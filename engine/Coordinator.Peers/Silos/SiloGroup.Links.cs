@@ -22,6 +22,7 @@ public sealed partial class SiloGroup
     {
         if (Find(envelope.To) is not { } peer)
             return;
+
         // A sender that is not in the local membership is either joining or has left. The replica handles both cases.
         if (peer.Status.Membership.Find(envelope.From) is { } sender && sender.Silo != silo)
         {
@@ -34,6 +35,7 @@ public sealed partial class SiloGroup
 
             return;
         }
+
         peer.TryPost(envelope);
     }
 
@@ -66,6 +68,7 @@ public sealed partial class SiloGroup
         foreach (PeerLoop peer in Peers)
         {
             ReplicaStatus status = peer.Status;
+
             // A new group has no leader yet. Its peers wait for the designated first candidate to start the election,
             // so treat the loss of that candidate like the loss of a leader.
             PeerId awaited = status.Leader.IsNone && IsUntouched(status) ? FirstOf(status.Membership) : status.Leader;
@@ -122,6 +125,7 @@ public sealed partial class SiloGroup
         ReplicaStatus status = peer.Status;
         if (!IsUntouched(status))
             return;
+
         PeerId first = FirstOf(status.Membership);
         if (first != peer.Peer && status.Membership.Find(first) is { } other && Others?.IsUp(other.Silo) == true)
             peer.Post(replica => replica.LeaveElection((long)Options.FirstTurn.TotalMicroseconds));

@@ -41,17 +41,27 @@ public sealed partial class SiloGroup
     Durability? IPeerHost.GetDurability()
     {
         ReplicaStatus[] all = [.. Peers.Select(peer => peer.Status)];
-        return all.MaxBy(status => status.AppliedIndex) is not { } best ? null : Durability.Of(
-            best.Membership.ConfState,
-            voter => all.FirstOrDefault(status => status.Peer == voter) is { } here
-                ? here.Service == ServiceState.Running ? OwnServer() : null
-                : Others?.ServerOf(voter));
+        if (all.MaxBy(status => status.AppliedIndex) is not { } best)
+            return null;
+
+        return Durability.Of(best.Membership.ConfState, voter =>
+        {
+            if (all.FirstOrDefault(status => status.Peer == voter) is not { } local)
+                return Others?.ServerOf(voter);
+
+            return local.Service == ServiceState.Running ? OwnServer() : null;
+        });
     }
 
     FailureTolerance IPeerHost.GetTolerance(GroupStatusView view) => FailureTolerance.Of(view, member =>
-        Others is not { } others ? [PeerFailureDomain.SharedDatabase]
-        : member.Silo == Options.SiloId ? [PeerFailureDomain.PostgreSql(OwnServer()), PeerFailureDomain.Machine(ProcessIdentity.MachineId)]
-        : [PeerFailureDomain.PostgreSql(others.ServerOf(new PeerId(member.PeerId))), PeerFailureDomain.Machine(others.MachineOf(member.Silo))]);
+    {
+        if (Others is not { } others)
+            return [PeerFailureDomain.SharedDatabase];
+        if (member.Silo == Options.SiloId)
+            return [PeerFailureDomain.PostgreSql(OwnServer()), PeerFailureDomain.Machine(ProcessIdentity.MachineId)];
+
+        return [PeerFailureDomain.PostgreSql(others.ServerOf(new PeerId(member.PeerId))), PeerFailureDomain.Machine(others.MachineOf(member.Silo))];
+    });
 
     FailureTolerance IPeerHost.GetSpareServers(GroupStatusView view) =>
         FailureTolerance.Of(view, member => [PeerFailureDomain.Server(Others is null ? Options.SiloId : member.Silo)]);
@@ -76,11 +86,13 @@ public sealed partial class SiloGroup
             return null;
         if (location.Length == 0)
             return GroupAdminRequestHandler.Rejected(ErrorCode.SiloNotFound, "Specify the server for the new peer in \"silo\".");
+
         if (Others is not { } others || !others.IsListed(location))
         {
             return GroupAdminRequestHandler.Rejected(
                 ErrorCode.SiloNotFound, $"Server {location} is not listed in Coordinator:Cluster:Silos on the leader's server {Options.SiloId}.");
         }
+
         return others.RunsAll(location)
             ? null
             : GroupAdminRequestHandler.Rejected(ErrorCode.SiloUnreachable, $"Server {location} is unreachable, starting or stopping.");
@@ -91,12 +103,14 @@ public sealed partial class SiloGroup
     {
         if (location == Options.SiloId)
             return await _creator.CreateAsync(id, purpose, cancellationToken);
+
         var request = new MakePeer
         {
             PeerId = id.Value,
             ClusterId = ByteString.CopyFrom(ClusterId.ToByteArray()),
             Purpose = purpose,
         };
+
         // Use a timeout, because all other membership changes of the group are blocked until this request completes.
         using var limit = new CancellationTokenSource(Options.LeaderTimeout, SingleThreadTimeProvider.For(_time));
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
@@ -109,8 +123,10 @@ public sealed partial class SiloGroup
         {
             response = new ForwardedAnswer();
         }
+
         if (response.PeerMade is { } made)
             return made;
+
         // If the request or response was lost, the peer may still have been created.
         return response.Failure?.Code is null or ErrorCode.OutcomeUnknown
             ? PeerCreator.Rejected(
@@ -128,23 +144,30 @@ public sealed partial class SiloGroup
     UnreportedPeerStatus IPeerHost.DescribeAbsent(MemberFact member)
     {
         string silo = member.Silo;
+
         // Only a voter is reported as lost. A learner without a status report has probably just been created.
-        if (member.Voter && (silo == Options.SiloId || Others is null ? AllRun : Others.RunsAll(silo)))
+        if (member.Voter && RunsAllPeers(silo))
         {
             return UnreportedPeerStatus.Lost(Others is null
                 ? "The store is missing from the database and is being replaced."
                 : $"The peer is missing from the database of server {silo}. Replace the peer.");
         }
-        return UnreportedPeerStatus.Unknown(
-            silo == Options.SiloId || Others is null || Others.IsUp(silo) ? $"Server {silo} is starting or stopping."
-            : Others.IsListed(silo) ? $"Server {silo} is unreachable from server {Options.SiloId}."
+
+        if (silo == Options.SiloId || Others is null || Others.IsUp(silo))
+            return UnreportedPeerStatus.Unknown($"Server {silo} is starting or stopping.");
+
+        return UnreportedPeerStatus.Unknown(Others.IsListed(silo)
+            ? $"Server {silo} is unreachable from server {Options.SiloId}."
             : $"Server {silo} is not listed in Coordinator:Cluster:Silos on server {Options.SiloId}.");
     }
+
+    private bool RunsAllPeers(string silo) => silo == Options.SiloId || Others is null ? AllRun : Others.RunsAll(silo);
 
     async Task IPeerHost.ReleasePeerAsync(PeerLoop peer, CancellationToken cancellationToken)
     {
         if (!_peers.TryRemove(KeyValuePair.Create(peer.Peer, peer)))
             return;
+
         AttachPeers();
         await peer.DisposeAsync();
         await PeerActivator.ForgetAsync(peer.Key, peer.StorageId, Options.Witness, _log, cancellationToken);
@@ -154,16 +177,24 @@ public sealed partial class SiloGroup
     {
         if (Others is null)
             return;
+
         PeerId lost = Peers.Count > 0 ? PeerId.None
             : new PeerId(view.Members.FirstOrDefault(member => member.Silo == Options.SiloId)?.PeerId ?? 0);
         if (!lost.IsNone && lost != _lost)
             PeerHostLogMessages.PeerIsLost(_log, Options.SiloId, new(Group, lost));
+
         _lost = lost;
-        Gateway.Notice = Peers.Count > 0 ? null
-            : lost.IsNone ? $"Server {Options.SiloId} has no peer of the group and forwards requests to the other servers. You can add a peer to it."
-            : $"Peer {lost} is lost, because server {Options.SiloId} no longer has the database that stored it. "
-                + $"The peer cannot restart from an empty database, which lacks its votes and acknowledged entries. "
-                + $"This server forwards requests to the other servers until the peer is replaced.";
+        Gateway.Notice = Peers.Count > 0 ? null : DescribeMissingPeer(lost);
+    }
+
+    private string DescribeMissingPeer(PeerId lost)
+    {
+        if (lost.IsNone)
+            return $"Server {Options.SiloId} has no peer of the group and forwards requests to the other servers. You can add a peer to it.";
+
+        return $"Peer {lost} is lost, because server {Options.SiloId} no longer has the database that stored it. "
+            + "The peer cannot restart from an empty database, which lacks its votes and acknowledged entries. "
+            + "This server forwards requests to the other servers until the peer is replaced.";
     }
 
     private string? OwnServer() => Others is null ? "here" : RemoteSiloStatusCache.NameOf(Storage.Health.System);
@@ -175,9 +206,11 @@ public sealed partial class SiloGroup
             return PeerCreator.Rejected(ErrorCode.SiloUnreachable, $"Server {Options.SiloId} is still starting or belongs to another cluster.");
         if (request.Purpose is not { Nonce.Length: CommandRules.NonceBytes })
             return PeerCreator.Rejected(ErrorCode.InvalidRequest, "The request does not specify the purpose of the peer.");
+
         // Use a timeout to avoid a deadlock. Two silos can each believe that they host the leader and call each other.
         if (!await Hosted.Changing.WaitAsync(Options.LeaderTimeout, cancellationToken))
             return PeerCreator.Rejected(ErrorCode.PeerChangeInProgress);
+
         try
         {
             return await _creator.CreateAsync(new PeerId(request.PeerId), request.Purpose, cancellationToken);

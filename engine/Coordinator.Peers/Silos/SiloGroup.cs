@@ -114,6 +114,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         });
         _peers.TryAdd(key.Peer, peer);
         AttachPeers();
+
         // Attach the peer before delaying its first election. Only attached peers are notified if the silo of the
         // designated first candidate fails.
         DeferFirstElection(peer);
@@ -134,12 +135,14 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
                 earlier.Add(started);
                 continue;
             }
+
             // The group has recovered from data loss, which also replaced the storage of the peers that already run.
             foreach (PeerLoop replaced in earlier)
             {
                 await StopPeerAsync(replaced);
                 await RunPeerAsync(replaced.Key, replaced.StorageId, addition: null, cancellationToken);
             }
+
             earlier.Clear();
         }
     }
@@ -154,9 +157,11 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     private void PeerChanged()
     {
         Gateway.LeadershipChanged();
+
         // An application instance restarts its peers itself.
         if (Options.Witness.Renews || !Peers.Any(peer => peer.IsToBeRenewed))
             return;
+
         lock (_restartGate)
         {
             Task previous = _restart;
@@ -186,6 +191,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
             {
                 if (!_stopping.IsCancellationRequested)
                     PeerHostLogMessages.GroupNotRestarted(_log, Group, e.Message);
+
                 await SingleThreadTaskCombinators.Delay(RestartDelay, _time, _stopping.Token).WhenEnded();
             }
         }
@@ -195,6 +201,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     {
         if (!_peers.TryRemove(KeyValuePair.Create(peer.Peer, peer)))
             return;
+
         AttachPeers();
         await peer.DisposeAsync();
     }

@@ -78,19 +78,30 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
             };
             if (silo.ClusterId != Guid.Empty)
                 facts.ClusterId = ByteString.CopyFrom(silo.ClusterId.ToByteArray());
-            bool changed = _published is null || _published.Stopping != facts.Stopping || _published.AllRun != facts.AllRun
-                || _published.Server != facts.Server || _published.ClusterId != facts.ClusterId || _published.SecretKey != facts.SecretKey
-                || !Equals(_published.Report, facts.Report);
+
+            bool changed = DiffersFromPublished(facts);
             while (_changed.TryTake(out int group))
                 changed |= _detectors[group].DetectChange() && Renew(group);
             if (!changed)
                 return;
+
             foreach (GroupFact[] own in _facts)
                 facts.Groups.Add(own);
+
             _published = facts;
             send(facts);
         }
     }
+
+    /// <summary>Compares the facts about the silo itself, without those about its groups.</summary>
+    private bool DiffersFromPublished(SiloFacts facts) =>
+        _published is null
+        || _published.Stopping != facts.Stopping
+        || _published.AllRun != facts.AllRun
+        || _published.Server != facts.Server
+        || _published.ClusterId != facts.ClusterId
+        || _published.SecretKey != facts.SecretKey
+        || !Equals(_published.Report, facts.Report);
 
     /// <summary>
     /// Refreshes the status reports of a group's local peers. If nothing has changed, returns <see langword="false"/>

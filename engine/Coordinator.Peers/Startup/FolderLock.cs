@@ -35,6 +35,7 @@ internal sealed class FolderLock : IDisposable
     {
         if (!WasTaken(folder) || MarkOf(folder) != mark)
             return false;
+
         try
         {
             using FileStream? free = FileLock.TryShare(Path.Combine(folder, LockName));

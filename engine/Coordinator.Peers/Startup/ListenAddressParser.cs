@@ -85,10 +85,12 @@ internal static class ListenAddressParser
 
         // IPAddress accepts "1" and "127.1", which are almost certainly mistakes. An IPv6 address must be in brackets.
         bool isV6 = host.StartsWith('[') && host.EndsWith(']');
-        return (isV6 || host.Count(c => c == '.') == 3)
-            && IPAddress.TryParse(isV6 ? host[1..^1] : host, out IPAddress? address)
-            ? address
-            : null;
+        bool isV4 = host.Count(c => c == '.') == 3;
+        if (!isV6 && !isV4)
+            return null;
+
+        string unbracketed = isV6 ? host[1..^1] : host;
+        return IPAddress.TryParse(unbracketed, out IPAddress? address) ? address : null;
     }
 
     /// <inheritdoc cref="ReachableFromHere(Uri)"/>

@@ -62,7 +62,11 @@ internal static class DatabaseOpener
         }
     }
 
-    private static bool IsDelay(Exception e) => e is PostgresException reported
-        ? reported.SqlState is PostgresErrorCodes.CannotConnectNow or IdleInTransactionTimeout || reported.IsTransient || reported.IsPoolerOutage()
-        : e is not DatabaseRefusedException && DatabaseConnectionPool.IsFault(e);
+    private static bool IsDelay(Exception e) => e switch
+    {
+        PostgresException { SqlState: PostgresErrorCodes.CannotConnectNow or IdleInTransactionTimeout } => true,
+        PostgresException reported => reported.IsTransient || reported.IsPoolerOutage(),
+        DatabaseRefusedException => false,
+        _ => DatabaseConnectionPool.IsFault(e),
+    };
 }

@@ -76,9 +76,11 @@ internal sealed partial class RaftCore
 
     public ElectionTimer ElectionTimer => _election;
 
-    public bool IsLeaderIdle => State == RaftState.Leader && CommittedInCurrentTerm && LeadTransferee.IsNone
-        && !Configuration.IsJoint && _reads.IsEmpty && _readsBeforeFirstCommit.Count == 0
-        && Log.Applied == Log.LastIndex && AllPeersCaughtUp();
+    public bool IsLeaderIdle => IsSettledLeader && !HasPendingWork && AllPeersCaughtUp();
+
+    private bool IsSettledLeader => State == RaftState.Leader && CommittedInCurrentTerm && LeadTransferee.IsNone && !Configuration.IsJoint;
+
+    private bool HasPendingWork => !_reads.IsEmpty || _readsBeforeFirstCommit.Count > 0 || Log.Applied != Log.LastIndex;
 
     private bool AllPeersCaughtUp()
     {

@@ -34,15 +34,19 @@ internal sealed class KnownPeerEpochs
     public MessageAdmissionResult Evaluate(Envelope envelope, GroupMembership membership)
     {
         PeerRecord? listed = membership.Find(envelope.From);
+
         // Accept an unlisted sender whose ID is at or above NextPeerId, because the log entry that adds the sender may
         // not have been applied yet. Reject an unlisted sender with a lower ID, because that sender has left the group.
         // It may not know that it was removed and would request votes forever.
-        if (listed is null ? envelope.From < membership.NextPeerId : listed.Value.StorageId != envelope.StorageId)
+        bool isForeign = listed is null ? envelope.From < membership.NextPeerId : listed.Value.StorageId != envelope.StorageId;
+        if (isForeign)
             return MessageAdmissionResult.Foreign;
+
         long known = EpochOf(envelope.From);
-        return envelope.Epoch < known ? MessageAdmissionResult.Stale
-            : envelope.Epoch == known ? MessageAdmissionResult.Same
-            : MessageAdmissionResult.Newer;
+        if (envelope.Epoch < known)
+            return MessageAdmissionResult.Stale;
+
+        return envelope.Epoch == known ? MessageAdmissionResult.Same : MessageAdmissionResult.Newer;
     }
 
     public void Record(PeerId peer, long epoch) => _epochs[peer] = epoch;

@@ -54,6 +54,7 @@ internal sealed class LinearizableReadGate
             _items.Dequeue();
             _released++;
         }
+
         _items.Enqueue(item);
         _added++;
     }

@@ -37,6 +37,7 @@ internal sealed class ObservedPeerPositions
         var mark = new StorageMark(reported.StorageId, Math.Max(known.Epoch, reported.Epoch), Math.Max(known.WriteSeq, reported.WriteSeq));
         if (mark == known || (_marks.Count >= MaxPeers && !_marks.ContainsKey(peer)))
             return;
+
         _marks[peer] = mark;
         UnstoredSinceUs ??= nowUs;
     }
@@ -59,6 +60,7 @@ internal sealed class ObservedPeerPositions
     {
         if (UnstoredSinceUs is null)
             return null;
+
         UnstoredSinceUs = null;
         return [.. _marks.Select(mark => new PeerSighting(mark.Key, mark.Value))];
     }

@@ -92,6 +92,7 @@ internal sealed class StorageOwnershipVerifier(ReplicaContext replica, ReadIndex
     {
         if ((!_isDue && _gate.IsEmpty) || _gate.ReadInFlight)
             return;
+
         _gate.ReadBegins(replica.NowUs);
         _isDue = false;
         _successorAsked = _successorEpoch;
@@ -123,6 +124,7 @@ internal sealed class StorageOwnershipVerifier(ReplicaContext replica, ReadIndex
             else
                 rounds.EpochConfirmed(item.Round!);
         }
+
         _confirmed.Clear();
     }
 }

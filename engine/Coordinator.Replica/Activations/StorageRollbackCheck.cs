@@ -39,6 +39,7 @@ internal sealed class StorageRollbackCheck(PeerId self, LoadedPeer loaded, Stora
     {
         if (appliedIndex <= _votersIndex)
             return;
+
         _votersIndex = appliedIndex;
         _voters = new JointConfig(MajorityConfig.Create([.. voters]), MajorityConfig.Create([.. outgoing]));
     }
@@ -75,6 +76,7 @@ internal sealed class StorageRollbackCheck(PeerId self, LoadedPeer loaded, Stora
     {
         if (!evidence.AsksOthers)
             return true;
+
         // If the storage contains no membership, this peer is either new or was rolled back to when it was new. Wait
         // until another peer makes contact and reports the voters.
         if (!KnowsVoters)
@@ -83,8 +85,12 @@ internal sealed class StorageRollbackCheck(PeerId self, LoadedPeer loaded, Stora
             return Missing.Count == 0 && !IsMajorityUnverified;
         if (Missing.Count == 0)
             return true;
-        return MarkerConfirmsHistory() && atUs - nowUs >= options.ElectionTimeoutUs
-            && _voters.VoteResult(peer => peer == self || _responded.Contains(peer)) == VoteResult.Won;
+
+        bool hasWaitedEnough = atUs - nowUs >= options.ElectionTimeoutUs;
+        if (!MarkerConfirmsHistory() || !hasWaitedEnough)
+            return false;
+
+        return _voters.VoteResult(peer => peer == self || _responded.Contains(peer)) == VoteResult.Won;
     }
 
     /// <summary>
@@ -107,6 +113,7 @@ internal sealed class StorageRollbackCheck(PeerId self, LoadedPeer loaded, Stora
     {
         if (!evidence.AsksOthers || _responded.Contains(peer) || !CanQuery(peer, atUs))
             return false;
+
         _askedUs[peer] = atUs;
         return true;
     }

@@ -41,8 +41,9 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
     /// Whether the rollback check has no pending work. The storage positions received from other peers must be
     /// persisted. This peer's own latest position must be recorded in the durability marker.
     /// </summary>
-    public bool IsIdle => ObservedPositions.UnstoredSinceUs is null && !epochs.IsSuccessorKnown && !_record.IsInFlight
-        && (_comparison is null || _record.Recorded == Mark());
+    public bool IsIdle => ObservedPositions.UnstoredSinceUs is null && !epochs.IsSuccessorKnown && IsDurabilityMarkerCurrent;
+
+    private bool IsDurabilityMarkerCurrent => !_record.IsInFlight && (_comparison is null || _record.Recorded == Mark());
 
     /// <summary>
     /// Whether this replica can report the writes that it has seen from other peers. The value is false for a stopped
@@ -76,8 +77,10 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
         _comparison!.Learn(replica.State.AppliedIndex, members.Voters, members.VotersOutgoing);
         foreach (PeerId peer in _comparison.GetDueVoters(replica.NowUs))
             SendQuery(peer);
+
         epochs.CheckForSuccessor();
         epochs.BeginRead();
+
         // If another peer has reported a later activation of this peer, wait until the epoch has been read from the
         // database. Either that activation has taken over, or the database was rolled back.
         if (epochs.IsSuccessorKnown || !_comparison.IsOver(replica.NowUs))
@@ -86,6 +89,7 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
                 ? "The peer is waiting to be contacted by the group, because it does not yet know which peers can verify its storage."
                 : $"The peer is waiting for other peers to verify its storage: {string.Join(", ", _comparison.Missing.Select(peer => $"peer {peer}"))}.";
         }
+
         Record(Mark());
         return null;
     }
@@ -117,8 +121,10 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
         _alarm = null;
         if (_comparison is null)
             return;
+
         if (_record.HasVerdict)
             Record(_record.Recorded with { StorageId = replica.Stored.StorageId });
+
         StorageMark mark = Mark();
         if (replica.Service == ServiceState.Running && _record.IsDue(mark, replica.Options.WitnessIntervalUs, replica.NowUs))
             Record(mark);
@@ -150,25 +156,30 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
         verdict = null;
         MessageType type = envelope.Message.Type;
         bool isOfStorage = type is MessageType.StorageQuestion or MessageType.StorageAnswer;
+
         // Ignore senders that are not members of the group or whose storage ID does not match.
         if (!IsLinearization || admission == MessageAdmissionResult.Foreign)
             return isOfStorage;
+
         if (type == MessageType.StorageQuestion)
             Respond(envelope);
         else
             ObservedPositions.Record(envelope.From, new StorageMark(envelope.StorageId, envelope.Epoch, envelope.PromisedWriteSeq), replica.NowUs);
         if (_comparison is null || replica.Service is not (ServiceState.Running or ServiceState.Comparing))
             return isOfStorage;
+
         if (type == MessageType.StorageAnswer && envelope.ReceiverEpoch == replica.Stored.Epoch)
             verdict = VerdictOf(envelope.From, envelope.StorageAnswer!);
         else if (_comparison.RecordContact(envelope.From, replica.NowUs))
             SendQuery(envelope.From);
         if (replica.Service != ServiceState.Comparing || isOfStorage)
             return isOfStorage;
+
         if (envelope.ReceiverEpoch > replica.Stored.Epoch)
             epochs.RecordSuccessor(envelope.ReceiverEpoch);
         else if (_held.Count < MaxHeld && type != MessageType.Snap)
             _held.Add(envelope);
+
         return true;
     }
 
@@ -184,6 +195,7 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
     {
         if (response.Epoch <= replica.Stored.Epoch)
             return _comparison!.Responded(from, response, replica.Writes.PromisedWriteSeq);
+
         epochs.RecordSuccessor(response.Epoch);
         return null;
     }

@@ -48,8 +48,10 @@ internal sealed class CommandProposer(
             responses.Complete(ticket, new CommandResult { Error = rejection.Code }, rejection.Message);
             return;
         }
+
         if (replica.IsLeader)
             Holds.Add(ticket.Command);
+
         ticket.DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs;
         if (_commands.Count == 0)
             ordered.BeginDelay();
@@ -70,8 +72,10 @@ internal sealed class CommandProposer(
             responses.Reject(ticket, ErrorCode.PermissionDenied);
             return;
         }
+
         if (_keepAlives.Count == 0)
             _keepAlivesSinceUs = replica.NowUs;
+
         _keepAlives.Add(ticket);
     }
 
@@ -107,6 +111,7 @@ internal sealed class CommandProposer(
             Reject();
             return;
         }
+
         if (replica.State.FeatureLevel >= FeatureLevels.TimesOfDay)
         {
             foreach (CommandTicket ticket in _commands)
@@ -116,12 +121,14 @@ internal sealed class CommandProposer(
                     WallClockTimestamper.Set(ticket, replica.UnixMs);
             }
         }
+
         ordered.Respond(_commands);
         ProposeCommandsAndTime();
         peerChanges.Propose();
         raises.Propose();
         if (!_transferTo.IsNone)
             transfer.Request(_transferTo);
+
         _transferTo = PeerId.None;
     }
 
@@ -146,6 +153,7 @@ internal sealed class CommandProposer(
         ErrorCode code = RejectionMessages.CodeOf(replica.Service);
         foreach (CommandTicket ticket in _commands)
             responses.Reject(ticket, code);
+
         _commands.Clear();
         ordered.Reset();
         _transferTo = PeerId.None;
@@ -153,35 +161,59 @@ internal sealed class CommandProposer(
         raises.Reject(code);
         foreach (KeepAliveTicket ticket in _keepAlives)
             responses.Reject(ticket, code);
+
         _keepAlives.Clear();
     }
 
     private void ProposeCommandsAndTime()
     {
-        bool endsSomething = replica.State.NextDueUs <= time.StampUs;
         // If a session, lease or other item is due to expire, propose a new timestamp, unless an in-flight entry
-        // already has a timestamp that is late enough. In both cases, propose keep-alives before commands, because a
-        // command's timestamp could expire more sessions.
-        bool due = endsSomething && _proposedStampUs < replica.State.NextDueUs;
+        // already has a timestamp that is late enough.
+        bool hasExpiredItem = replica.State.NextDueUs <= time.StampUs;
+        bool needsStamp = hasExpiredItem && _proposedStampUs < replica.State.NextDueUs;
         bool reportsClocks = !_hasReportedClocks && Clocks is not null && replica.State.Holdings.Recovery is not null;
-        bool hurries = due || (endsSomething && (_commands.Count > 0 || reportsClocks));
+
+        // Propose keep-alives before any timestamp that could expire more sessions, including that of a command.
+        bool proposesCommand = _commands.Count > 0 || reportsClocks;
+        bool canExpireSessions = needsStamp || (hasExpiredItem && proposesCommand);
         CommandTicket[] shared = TakeSharedRenewals();
-        RenewLease[] renewed = endsSomething && replica.State.FeatureLevel >= FeatureLevels.LeasesKeptAlive
-            ? [.. _commands.Where(ticket => replica.State.Renews(ticket.Command)).Select(ticket => ticket.Command.RenewLease)]
-            : [];
-        if (renewed.Length + shared.Length > 0
-            || (_keepAlives.Count > 0 && (hurries || replica.NowUs - _keepAlivesSinceUs >= replica.Options.KeepAliveGatherUs)))
+        RenewLease[] renewed = hasExpiredItem ? FindWaitingRenewals() : [];
+        if (renewed.Length + shared.Length > 0 || AreKeepAlivesDue(canExpireSessions))
         {
             ProposeKeepAlives(renewed, shared);
             ordered.EndDelay();
         }
+
         // The report precedes the commands, so that the first acquire after a start already benefits from it.
         if (reportsClocks)
             _hasReportedClocks = TryProposeOwn(new Command { ReportClocks = Clocks });
-        if (_commands.Count > 0 && (due || !ordered.CanDelay(_commands)))
+
+        if (_commands.Count == 0)
+        {
+            if (needsStamp || IsStartUnwritten())
+                ProposeAdvanceTime();
+        }
+        else if (needsStamp || !ordered.CanDelay(_commands))
+        {
             ProposeCommands();
-        else if (_commands.Count == 0 && (due || IsStartUnwritten()))
-            ProposeAdvanceTime();
+        }
+    }
+
+    /// <summary>Returns the lease renewals among the commands that are not proposed yet.</summary>
+    private RenewLease[] FindWaitingRenewals()
+    {
+        if (replica.State.FeatureLevel < FeatureLevels.LeasesKeptAlive)
+            return [];
+
+        return [.. _commands.Where(ticket => replica.State.Renews(ticket.Command)).Select(ticket => ticket.Command.RenewLease)];
+    }
+
+    private bool AreKeepAlivesDue(bool isUrgent)
+    {
+        if (_keepAlives.Count == 0)
+            return false;
+
+        return isUrgent || replica.NowUs - _keepAlivesSinceUs >= replica.Options.KeepAliveGatherUs;
     }
 
     /// <summary>
@@ -192,11 +224,13 @@ internal sealed class CommandProposer(
     {
         if (_commands.Count < replica.Options.SharedRenewalsMin || replica.State.FeatureLevel < FeatureLevels.LeasesKeptAlive)
             return [];
+
         // Take only the renewals at the front of the list, because a renewal must not overtake an earlier release or
         // access policy change.
         CommandTicket[] shared = [.. _commands.TakeWhile(ticket => replica.State.OnlyExtends(ticket.Command)).Take(MaxSharedRenewals)];
         if (shared.Length < replica.Options.SharedRenewalsMin)
             return [];
+
         _commands.RemoveRange(0, shared.Length);
         return shared;
     }
@@ -214,6 +248,7 @@ internal sealed class CommandProposer(
         var keepAlive = new KeepAlive { AsOfUs = time.StampUs, Leases = { shared.Select(ticket => ticket.Command.RenewLease), renewed } };
         foreach (KeepAliveTicket ticket in _keepAlives)
             keepAlive.SessionIds.Add(ticket.SessionId);
+
         var batch = new KeepAliveBatch(new Command { KeepAlive = keepAlive }, [.. _keepAlives], shared)
         {
             DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs,
@@ -231,6 +266,7 @@ internal sealed class CommandProposer(
         bool tooSlow = replica.Writes.UnwrittenBytes > replica.Options.UnwrittenBytesMax;
         if (tooSlow)
             transfer.ToFurthest();
+
         ProposalResult result = tooSlow ? ProposalResult.UncommittedLimit : ProposeCommands(reserve: 0);
         if (result == ProposalResult.UncommittedLimit)
         {
@@ -238,14 +274,17 @@ internal sealed class CommandProposer(
             if (_commands.Count > 0)
                 result = ProposeCommands(Reserve);
         }
+
         if (result != ProposalResult.Appended)
         {
             foreach (CommandTicket ticket in _commands)
                 responses.Reject(ticket, RejectionMessages.CodeOf(result));
+
             // An ordered release stays ahead of all later commands of this term (safety rule 32).
             _commands.RemoveAll(ticket => !ticket.IsOrdered);
             return;
         }
+
         _commands.Clear();
     }
 
@@ -254,18 +293,23 @@ internal sealed class CommandProposer(
         int count = _commands.Count;
         if (_proposals.Length < count)
             _proposals = new Proposal[Math.Max(count, _proposals.Length * 2)];
+
         EntryDataPacker packer = new();
         foreach (CommandTicket ticket in _commands)
             packer.Expect(ticket.Payload.Length);
+
         for (int i = 0; i < count; i++)
             _proposals[i] = new Proposal(packer.Pack(_commands[i].Payload), time.StampUs);
+
         ProposalResult result = replica.Raft.Propose(_proposals.AsSpan(0, count), reserve);
         Array.Clear(_proposals, 0, count);
         if (result != ProposalResult.Appended)
             return result;
+
         long first = replica.Raft.LastIndex - count + 1;
         for (int i = 0; i < count; i++)
             responses.Appended(_commands[i], first + i);
+
         _proposedStampUs = time.StampUs;
         return result;
     }
@@ -280,11 +324,13 @@ internal sealed class CommandProposer(
     {
         if (HasOverloadPriority(ticket.Command))
             return false;
+
         bool fits = ticket.Payload.Length <= room;
         if (fits)
             room -= ticket.Payload.Length;
         else
             responses.Reject(ticket, ErrorCode.Overloaded);
+
         return !fits;
     });
 
@@ -317,6 +363,7 @@ internal sealed class CommandProposer(
         command.UnixMs = replica.State.FeatureLevel >= FeatureLevels.TimesOfDay ? replica.UnixMs : 0;
         if (replica.Raft.Propose(command.ToByteArray(), time.StampUs) != ProposalResult.Appended)
             return false;
+
         _proposedStampUs = time.StampUs;
         time.Appended(replica.Raft.LastIndex);
         return true;

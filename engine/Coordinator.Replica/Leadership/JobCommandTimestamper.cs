@@ -17,6 +17,7 @@ internal static class JobCommandTimestamper
         Command command = ticket.Command;
         if (command is not ({ PutJob: not null } or { ChangeJob: not null } or { AcquireLock.Run: not null } or { ReleaseLock.Result: not null }))
             return;
+
         Command timed = command.Clone();
         if (timed.PutJob is { } put)
             put.AsOfUnixMs = unixMs;
@@ -26,6 +27,7 @@ internal static class JobCommandTimestamper
             run.AsOfUnixMs = unixMs;
         else
             timed.ReleaseLock.Result.AsOfUnixMs = unixMs;
+
         ticket.Propose(timed, timed.ToByteArray());
     }
 }

@@ -41,10 +41,13 @@ internal sealed class LockCommandBatcher(ReplicaContext replica, CommandResponde
             CommandTicket ticket = commands[i];
             if (!ticket.IsOrdered && TryComplete(ticket))
                 continue;
+
             if (kept < MaxUnproposed && CanAcknowledge(ticket))
                 Acknowledge(ticket);
+
             commands[kept++] = ticket;
         }
+
         commands.RemoveRange(kept, commands.Count - kept);
     }
 
@@ -53,13 +56,16 @@ internal sealed class LockCommandBatcher(ReplicaContext replica, CommandResponde
     {
         if (replica.NowUs >= _writeByUs || !rounds.IsEmpty || _reads.Count > 0)
             return false;
+
         // Only the acquires at the end can wait. Whatever precedes an ordered release is appended in the turn that
         // acknowledges it, so the release is always next in the log.
         int last = commands.Count - 1;
         while (last >= 0 && OnlyJoinsQueue(commands[last].Command))
             last--;
+
         while (last >= 0 && commands[last].IsOrdered && replica.State.IsUncontendedRelease(commands[last].Command))
             last--;
+
         return last < 0;
     }
 
@@ -97,8 +103,14 @@ internal sealed class LockCommandBatcher(ReplicaContext replica, CommandResponde
 
     // The previous holder's next request shares the commit of the next handover, instead of delaying that commit. The
     // delay can last a tick longer, and must end before the caller's wait.
-    private bool OnlyJoinsQueue(Command command) => command.AcquireLock is { WaitUs: var waitUs }
-        && (waitUs < 0 || waitUs > replica.Options.ReleaseDelayUs + (2 * replica.Options.TickUs)) && replica.State.WouldQueueBehindWaiter(command);
+    private bool OnlyJoinsQueue(Command command)
+    {
+        if (command.AcquireLock is not { WaitUs: var waitUs })
+            return false;
+
+        bool outlastsDelay = waitUs < 0 || waitUs > replica.Options.ReleaseDelayUs + (2 * replica.Options.TickUs);
+        return outlastsDelay && replica.State.WouldQueueBehindWaiter(command);
+    }
 
     private bool IsCommitted(CommandTicket release) => replica.IsLeader && release.EntryIndex != 0 && release.EntryIndex <= replica.Raft.CommitIndex;
 
@@ -111,6 +123,7 @@ internal sealed class LockCommandBatcher(ReplicaContext replica, CommandResponde
                 ticket, new CommandResult { Error = ErrorCode.ReplicaBehind }, "The leader changed, and the client must first repeat its releases.");
             return true;
         }
+
         // A stored result proves that the release is committed, so the repetition needs no entry.
         if (command.ReleaseLock is { Mode: ReleaseMode.Repeated } && replica.State.IsOwnSession(command.SessionId, command.Identity)
             && replica.State.TryGetStoredResult(command, out ApplyResult stored))
@@ -118,15 +131,20 @@ internal sealed class LockCommandBatcher(ReplicaContext replica, CommandResponde
             responses.Complete(ticket, stored.Result, stored.Message);
             return true;
         }
+
         return false;
     }
 
-    // An earlier version would ignore Command.OrderedTerm, so the feature level must exclude such a successor.
-    private bool CanAcknowledge(CommandTicket ticket) =>
-        ticket is { IsCompleted: false, Command: { RequestId: not 0, ReleaseLock: { Mode: ReleaseMode.Ordered, Result: null } } }
-        && replica.Options.ReleaseDelayUs > 0 && replica.State.FeatureLevel >= FeatureLevels.OrderedReleases
-        && replica.State.AppliedTerm == replica.Raft.Term && replica.Raft.LeadTransferee.IsNone
-        && replica.State.IsUncontendedRelease(ticket.Command);
+    private bool CanAcknowledge(CommandTicket ticket)
+    {
+        if (ticket is not { IsCompleted: false, Command: { RequestId: not 0, ReleaseLock: { Mode: ReleaseMode.Ordered, Result: null } } })
+            return false;
+
+        // An earlier version would ignore Command.OrderedTerm, so the feature level must exclude such a successor.
+        bool isEnabled = replica.Options.ReleaseDelayUs > 0 && replica.State.FeatureLevel >= FeatureLevels.OrderedReleases;
+        bool isSettledLeader = replica.State.AppliedTerm == replica.Raft.Term && replica.Raft.LeadTransferee.IsNone;
+        return isEnabled && isSettledLeader && replica.State.IsUncontendedRelease(ticket.Command);
+    }
 
     private void Acknowledge(CommandTicket ticket)
     {

@@ -57,8 +57,10 @@ internal sealed class LogTimeTracker(ReplicaContext replica, PeerContactTracker 
     {
         if (!replica.IsLeader || !_clock.IsRunning)
             return;
+
         while (_appendTimes.TryPeek(out var append) && append.LastIndex <= replica.Raft.CommitIndex)
             _appendTimes.Dequeue();
+
         long quorumHeardUs = _lastConfirmed is null ? peers.QuorumContactUs() : long.MinValue / 2;
         _clock.Advance(replica.NowUs, quorumHeardUs, _appendTimes.TryPeek(out var oldest) ? oldest.SinceUs : null);
         if (confirmedUs > _lastConfirmed?.AtUs)
@@ -76,6 +78,7 @@ internal sealed class LogTimeTracker(ReplicaContext replica, PeerContactTracker 
     {
         if (!_clock.IsRunning)
             return;
+
         if (_lastConfirmed is not { } last || last.AtUs != confirmedUs)
             _lastConfirmed = last = (confirmedUs, _clock.ValueUs - (replica.NowUs - confirmedUs));
         _clock.Rewind(keepsLog ? Math.Max(last.ClockUs, HighestStampUs()) : last.ClockUs);
@@ -119,9 +122,11 @@ internal sealed class LogTimeTracker(ReplicaContext replica, PeerContactTracker 
         foreach (Entry entry in replica.UnappliedEntries())
         {
             highest = Math.Max(highest, entry.Stamp);
-            if ((entry.Stamp != 0 ? entry.Stamp : KeptAliveUs(entry)) is > 0 and var reportedUs)
+            long reportedUs = entry.Stamp != 0 ? entry.Stamp : KeptAliveUs(entry);
+            if (reportedUs > 0)
                 lastUs = reportedUs;
         }
+
         return Math.Max(highest, lastUs);
     }
 

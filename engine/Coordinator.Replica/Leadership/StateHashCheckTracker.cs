@@ -93,6 +93,7 @@ internal sealed class StateHashCheckTracker(ReplicaOptions options)
                 return new CheckState { VerifiedIndex = last, VerifiedHash = hash };
             }
         }
+
         // No hash has a majority. Treat this as a disagreement only if a majority of the voters have reported a hash.
         // Otherwise, the missing voters are just slow or unavailable.
         IsDisputed |= last != 0 && HasMajority(voters, peer => markerOf(peer).Index == last);

@@ -29,6 +29,7 @@ internal sealed class FeatureLevelUpgrader(ReplicaContext replica, PeerContactTr
         {
             return;
         }
+
         foreach (CommandTicket ticket in _tickets)
         {
             int level = ticket.Command.RaiseFeatureLevel.Level;
@@ -41,6 +42,7 @@ internal sealed class FeatureLevelUpgrader(ReplicaContext replica, PeerContactTr
             else
                 responses.Proposed(ticket, replica.Raft.Propose(ticket.Payload));
         }
+
         _tickets.Clear();
     }
 
@@ -70,14 +72,19 @@ internal sealed class FeatureLevelUpgrader(ReplicaContext replica, PeerContactTr
         // older version.
         if (MemberWhere(peer => !peers.RespondsNow(peer) || peers.ReportOf(peer) is null) is { } unresponsive)
             return $"{NameOf(unresponsive)} is not responding, so its supported feature level is unknown.";
+
         return MemberWhere(peer => peers.ReportOf(peer)!.SupportedLevel < level) is { } behind
             ? $"{NameOf(behind)} supports feature level {peers.ReportOf(behind)!.SupportedLevel}, but level {level} is required. Upgrade it first."
             : null;
     }
 
-    private string NameOf(PeerId peer) =>
-        replica.State.Membership.Peers.Count == 1 ? "The primary instance"
-        : replica.State.Membership.Find(peer)?.Silo is { Length: > 0 } silo ? $"Peer {peer} ({silo})" : $"Peer {peer}";
+    private string NameOf(PeerId peer)
+    {
+        if (replica.State.Membership.Peers.Count == 1)
+            return "The primary instance";
+
+        return replica.State.Membership.Find(peer)?.Silo is { Length: > 0 } silo ? $"Peer {peer} ({silo})" : $"Peer {peer}";
+    }
 
     /// <summary>
     /// Returns whether a membership change is in the log but not yet applied. The feature level must not be raised
@@ -93,6 +100,7 @@ internal sealed class FeatureLevelUpgrader(ReplicaContext replica, PeerContactTr
             if (isSo(peer))
                 return peer;
         }
+
         return null;
     }
 

@@ -18,24 +18,29 @@ internal sealed class IncomingPeerMessageHandler(
         Message message = envelope.Message;
         if (envelope.To != replica.Key.Peer || envelope.Group != replica.Key.Group || message.Type.IsLocal())
             return;
+
         MessageAdmissionResult admission = peers.Evaluate(envelope);
         if (admission != MessageAdmissionResult.Foreign)
             quiescence.WakeFor(envelope);
+
         // The sender has a new activation and is asking which of the sender's writes this peer has seen. Record the new
         // epoch before responding. From then on, this peer ignores late votes and acknowledgments from the sender's
         // earlier activations.
         if (admission == MessageAdmissionResult.Newer && message.Type == MessageType.StorageQuestion && history.IsLinearization)
             RecordNewActivation(envelope);
+
         bool isTaken = history.Takes(envelope, admission, out string? verdict);
         if (verdict is not null)
             service.OnRolledBack(verdict);
         if (isTaken || admission is MessageAdmissionResult.Stale or MessageAdmissionResult.Foreign)
             return;
+
         if (replica.Service != ServiceState.Running)
         {
             commands.RecordCommitIndex(envelope.CommitIndex);
             return;
         }
+
         if (admission == MessageAdmissionResult.Newer)
             RecordNewActivation(envelope);
         if (envelope.ReceiverEpoch > replica.Stored.Epoch)
@@ -43,6 +48,7 @@ internal sealed class IncomingPeerMessageHandler(
             epochs.RecordSuccessor(envelope.ReceiverEpoch);
             return;
         }
+
         peers.Reported(envelope);
         if (!IsResponse(message.Type) || envelope.ReceiverEpoch == replica.Stored.Epoch)
             Step(envelope);
@@ -76,10 +82,12 @@ internal sealed class IncomingPeerMessageHandler(
             peers.RecordContact(envelope);
             quiescence.Observe(envelope);
         }
+
         // Drop a snapshot message while an earlier snapshot is still being stored. Otherwise, if snapshots arrived
         // faster than they can be stored, no snapshot would ever take effect.
         if (message.Type != MessageType.Snap || !raft.HasUnstoredSnapshot)
             raft.Step(message);
+
         time.Observe(envelope);
     }
 }

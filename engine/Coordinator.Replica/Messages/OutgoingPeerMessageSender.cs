@@ -62,6 +62,7 @@ internal sealed class OutgoingPeerMessageSender(
         {
             if (message.Type == MessageType.Snap)
                 snapshots.Sent(message);
+
             send.Add(envelopes.Of(message));
         }
     }

@@ -150,11 +150,13 @@ internal sealed class Quiescence(ReplicaContext replica, PeerContactTracker peer
     {
         if (WokenUs == 0 || replica.NowUs - WokenUs >= replica.Options.ElectionTimeoutUs)
             return false;
+
         foreach (PeerId peer in replica.Raft.Configuration.Voters.Ids())
         {
             if (peer != replica.Key.Peer && (peers.LastContactUs(peer) ?? 0) < WokenUs)
                 return true;
         }
+
         return false;
     }
 
@@ -162,6 +164,7 @@ internal sealed class Quiescence(ReplicaContext replica, PeerContactTracker peer
     {
         if (!IsQuiesced)
             return;
+
         IsQuiesced = false;
         WokenUs = _busyUs = replica.NowUs;
         woken();
@@ -184,12 +187,13 @@ internal sealed class Quiescence(ReplicaContext replica, PeerContactTracker peer
     private void CallUnresponsiveLeader()
     {
         RawNode raft = replica.Raft;
-        if (replica.Options.QuiesceElections == 0 || raft.Leader.IsNone || raft.IsLeader
-            || replica.NowUs - Math.Max(peers.LastContactUs(raft.Leader) ?? 0, _calledUs) < replica.Options.ElectionTimeoutUs
-            || !raft.Configuration.Learners.Contains(replica.Key.Peer))
-        {
+        bool followsLeader = !raft.Leader.IsNone && !raft.IsLeader;
+        if (replica.Options.QuiesceElections == 0 || !followsLeader)
             return;
-        }
+
+        long waitedUs = replica.NowUs - Math.Max(peers.LastContactUs(raft.Leader) ?? 0, _calledUs);
+        if (waitedUs < replica.Options.ElectionTimeoutUs || !raft.Configuration.Learners.Contains(replica.Key.Peer))
+            return;
 
         _calledUs = replica.NowUs;
         CallLeader();
@@ -216,9 +220,14 @@ internal sealed class Quiescence(ReplicaContext replica, PeerContactTracker peer
     /// an election timeout. That delay gives the host time to learn which peer is the leader. The host can then wake
     /// this follower if the leader fails.
     /// </summary>
-    private bool Agrees() => replica.Options.QuiesceElections > 0 && !replica.Raft.IsLeader
-        && _agreement.Proposal is { } asked && IsAsKnown(asked)
-        && replica.NowUs - _busyUs >= replica.Options.ElectionTimeoutUs;
+    private bool Agrees()
+    {
+        if (replica.Options.QuiesceElections <= 0 || replica.Raft.IsLeader)
+            return false;
+
+        bool hasMatchingProposal = _agreement.Proposal is { } asked && IsAsKnown(asked);
+        return hasMatchingProposal && replica.NowUs - _busyUs >= replica.Options.ElectionTimeoutUs;
+    }
 
     private void ReportQuiesced()
     {

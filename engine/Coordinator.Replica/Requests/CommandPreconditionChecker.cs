@@ -14,15 +14,25 @@ internal sealed class CommandPreconditionChecker(ReplicaContext replica, Command
     public (ErrorCode Code, string Message)? RejectionOf(CommandTicket ticket)
     {
         Command command = ticket.Command;
+
         // Reject a command that requires a higher feature level than the group has. Every replica would treat it as an
         // unknown operation (safety rule 25).
         if (FeatureLevels.Required(command) > replica.State.FeatureLevel)
             return (ErrorCode.MemberNotUpgraded, UnknownText(command));
-        ErrorCode code = ExceedsSizeLimit(command) ? ErrorCode.ConfigurationFull
-            : replica.State.IsEarly(command, replica.UnixMs) ? ErrorCode.RunNotDue
-            : ErrorCode.Ok;
-        (ErrorCode, string)? rejection = code != ErrorCode.Ok ? (code, ErrorText.Of(code)) : memory.Admit(ticket);
+
+        // A retry of an executed command must get its first result (safety rule 14).
+        (ErrorCode, string)? rejection = CheckLimitsAndDueTime(ticket);
         return rejection is not null && !responses.MayHaveExecuted(command) ? rejection : null;
+    }
+
+    private (ErrorCode Code, string Message)? CheckLimitsAndDueTime(CommandTicket ticket)
+    {
+        if (ExceedsSizeLimit(ticket.Command))
+            return (ErrorCode.ConfigurationFull, ErrorText.Of(ErrorCode.ConfigurationFull));
+        if (replica.State.IsEarly(ticket.Command, replica.UnixMs))
+            return (ErrorCode.RunNotDue, ErrorText.Of(ErrorCode.RunNotDue));
+
+        return memory.Admit(ticket);
     }
 
     private string UnknownText(Command command)
@@ -54,13 +64,20 @@ internal sealed class CommandPreconditionChecker(ReplicaContext replica, Command
     {
         long bytes = replica.State.Bytes;
         long maxBytes = replica.Options.StateBytesMax;
-        return (replica.State.ConfigurationBytes >= replica.Options.ConfigurationBytesMax && Grows(command))
-            || (bytes >= maxBytes
-                && (Grows(command) || command.OperationCase is Command.OperationOneofCase.AcquireLock or Command.OperationOneofCase.PutJob
-                    or Command.OperationOneofCase.AcquireLease or Command.OperationOneofCase.Proclaim))
+        bool isStateFull = bytes >= maxBytes;
+        bool areSettingsFull = replica.State.ConfigurationBytes >= replica.Options.ConfigurationBytesMax;
+        if ((isStateFull || areSettingsFull) && Grows(command))
+            return true;
+
+        return command.OperationCase switch
+        {
+            Command.OperationOneofCase.AcquireLock or Command.OperationOneofCase.PutJob
+                or Command.OperationOneofCase.AcquireLease or Command.OperationOneofCase.Proclaim => isStateFull,
             // Allow new sessions until the state is 1/16 above its size limit, because a client needs a session to
             // delete keys and release locks.
-            || (bytes - maxBytes >= maxBytes / 16 && command.CreateSession is not null);
+            Command.OperationOneofCase.CreateSession => bytes - maxBytes >= maxBytes / 16,
+            _ => false,
+        };
     }
 
     private bool Grows(Command command) => Grows(command.PutConfig)

@@ -50,11 +50,16 @@ internal sealed class CommandResponder(ReplicaContext replica, LogTimeTracker ti
     public bool MayHaveExecuted(Command command)
     {
         ByteString nonce = NonceOf(command);
-        return (command.RequestId != 0 || !nonce.IsEmpty)
-            && (replica.State.AppliedTerm != replica.Raft.Term
-                || (nonce.IsEmpty
-                    ? _open.Holds(command) || replica.State.KnowsRequestOf(command)
-                    : _open.HoldsNonce(nonce) || replica.State.KnowsNonceOf(command)));
+        if (command.RequestId == 0 && nonce.IsEmpty)
+            return false;
+
+        // An entry of an earlier term that is not applied yet could contain the command.
+        if (replica.State.AppliedTerm != replica.Raft.Term)
+            return true;
+        if (nonce.IsEmpty)
+            return _open.Holds(command) || replica.State.KnowsRequestOf(command);
+
+        return _open.HoldsNonce(nonce) || replica.State.KnowsNonceOf(command);
     }
 
     /// <summary>

@@ -70,14 +70,17 @@ internal sealed class ReadIndexBatcher(long retryUs)
         {
             if (nowUs - current.RequestedUs < retryUs)
                 return null;
+
             // A message was lost or the latency is high. Resend the request with the same round ID, so that a response
             // to any attempt confirms the round. This is safe because every attempt began after the round's reads
             // arrived.
             current.RequestedUs = nowUs;
             return current;
         }
+
         if (_gathering.Count == 0)
             return null;
+
         _current = new ReadIndexRound(++_lastId, nowUs, _gathering);
         _gathering = [];
         return _current;
@@ -91,6 +94,7 @@ internal sealed class ReadIndexBatcher(long retryUs)
     {
         if (_current is not { } current)
             return;
+
         _gathering.InsertRange(0, current.Tickets);
         _current = null;
     }
@@ -152,6 +156,7 @@ internal sealed class ReadIndexBatcher(long retryUs)
         TakeOverdue(_gathering, nowUs, overdue);
         if (_current is { } current)
             TakeOverdue(current.Tickets, nowUs, overdue);
+
         // Reads in a confirmed ReadIndex round can also time out, because a replica cannot apply log entries while its
         // database is unavailable.
         foreach (ReadIndexRound round in _confirmed)
@@ -168,6 +173,7 @@ internal sealed class ReadIndexBatcher(long retryUs)
             count++;
         if (count == 0)
             return;
+
         overdue.AddRange(tickets.GetRange(0, count));
         tickets.RemoveRange(0, count);
     }
@@ -176,6 +182,7 @@ internal sealed class ReadIndexBatcher(long retryUs)
     {
         if (_current is not { IsConfirmed: true } round)
             return;
+
         _confirmed.Enqueue(round);
         _current = null;
     }

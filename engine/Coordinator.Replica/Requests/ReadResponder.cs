@@ -28,6 +28,7 @@ internal sealed class ReadResponder(
     {
         if (!Accepts(ticket))
             return;
+
         if (replica.State.Skipped.Contains(ticket.Query.SeenIndex))
             RejectRolledBack(ticket);
         else if (ticket.Query.Serializable)
@@ -40,6 +41,7 @@ internal sealed class ReadResponder(
     {
         if (!Accepts(ticket))
             return;
+
         if (ticket.AllowsStale)
             Save(ticket);
         else
@@ -52,11 +54,13 @@ internal sealed class ReadResponder(
     public void BeginRound()
     {
         RawNode raft = replica.Raft;
+
         // A leader does not know the commit index until it has committed an entry in its term (Raft thesis §6.4). Reads
         // are queued until then.
         bool mayRead = !raft.IsLeader || raft.CommittedInCurrentTerm;
         if (raft.Leader.IsNone || !mayRead || rounds.TryBegin(replica.NowUs) is not { } round)
             return;
+
         // A leader must confirm in the database that no newer activation has taken over the leader's peer (safety rule
         // 6). If a follower starts the ReadIndex round, the leader makes that check before responding. The follower
         // does not check its own activation, because the log entries that the follower has applied remain committed
@@ -65,6 +69,7 @@ internal sealed class ReadResponder(
             rounds.EpochConfirmed(round);
         else
             epochs.HoldBack(round);
+
         raft.ReadIndex(round.Context(replica.Key.Peer, replica.Stored.Epoch));
     }
 
@@ -92,6 +97,7 @@ internal sealed class ReadResponder(
             else
                 Respond((QueryTicket)ticket);
         }
+
         _taken.Clear();
     }
 
@@ -105,6 +111,7 @@ internal sealed class ReadResponder(
                 i++;
                 continue;
             }
+
             Respond(_behind[i]);
             _behind.RemoveAt(i);
         }
@@ -146,6 +153,7 @@ internal sealed class ReadResponder(
             Reject(ticket, RejectionMessages.CodeOf(replica.Service));
             return false;
         }
+
         ticket.DeadlineUs = replica.NowUs + replica.Options.QueryTimeoutUs;
         return true;
     }

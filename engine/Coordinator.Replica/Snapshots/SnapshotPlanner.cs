@@ -76,7 +76,9 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     /// <summary>Whether the <see cref="CommonSnapshotSchedule"/> limits the bytes between snapshots.</summary>
     public bool FollowsSchedule { get; set; }
 
-    public bool IsDue => !IsInProgress && (_isRequested || _entries >= MaxEntries || (!FollowsSchedule && _bytes >= options.SnapshotBytes));
+    public bool IsDue => !IsInProgress && (_isRequested || HasLogOutgrownLimits);
+
+    private bool HasLogOutgrownLimits => _entries >= MaxEntries || (!FollowsSchedule && _bytes >= options.SnapshotBytes);
 
     /// <summary>
     /// Whether a snapshot can be taken now. It can follow one that is being written. It must not replace one that waits
@@ -120,6 +122,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     {
         if (_waiting is null || _writing is not null || !IsDurable(_waiting.Snapshot, durable))
             return null;
+
         SnapshotSource own = _waiting;
         _waiting = null;
         return Begin(own);
@@ -135,6 +138,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     {
         if (ReferenceEquals(_writing?.Snapshot, install))
             return null;
+
         _waiting = null;
         _entries = 0;
         _bytes = 0;
@@ -148,6 +152,7 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     {
         if (_writing?.Snapshot is not { } snapshot || id != _writingId)
             return null;
+
         _writing = null;
         _lastBytes = size.Bytes;
         return new WrittenSnapshot(
@@ -170,7 +175,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     private SnapshotBytes Begin(SnapshotSource source)
     {
         _writing = source;
-        (_writingBytes, _waitingBytes) = (_waitingBytes, 0);
+        _writingBytes = _waitingBytes;
+        _waitingBytes = 0;
         _writingId = ++_lastId;
         return new SnapshotBytes(epoch, _writingId, source);
     }

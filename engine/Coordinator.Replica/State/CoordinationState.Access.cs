@@ -33,16 +33,21 @@ public sealed partial class CoordinationState
     /// Returns the principal whose quotas a command counts against. Returns <see langword="null"/> if the feature level
     /// does not support quotas, or if the caller is anonymous and no access policy is enabled.
     /// </summary>
-    private Principal? CallerOf(Command? command) =>
-        FeatureLevel >= FeatureLevels.Quotas && command is not null && (Access.IsEnabled || command.Identity is { Name.Length: > 0 })
-            ? Access.PrincipalOf(command.Identity)
-            : null;
+    private Principal? CallerOf(Command? command)
+    {
+        if (FeatureLevel < FeatureLevels.Quotas || command is null)
+            return null;
+
+        bool isNamed = command.Identity is { Name.Length: > 0 };
+        return Access.IsEnabled || isNamed ? Access.PrincipalOf(command.Identity) : null;
+    }
 
     private ApplyResult CreateSession(Command command, in EntryApplyContext context)
     {
         Principal owner = OwnerOf(command);
         if (Quotas.Binds(context.Caller) && Sessions.FindRepeated(command.CreateSession) is null && FindExceededBySession(owner) is { } exceeded)
             return StoredCommandResult.Exceeds(exceeded).ToApplyResult();
+
         CommandResult created = Sessions.Create(command, owner, context);
         return created.Error == ErrorCode.Ok ? new ApplyResult(created, 0) : Reject(created.Error);
     }
@@ -63,6 +68,7 @@ public sealed partial class CoordinationState
         long before = Access.Policy.Version;
         if (put.HasExpectedVersion && put.ExpectedVersion != before)
             return Reject(ErrorCode.ConditionFailed, $"The access policy is at version {before}, but version {put.ExpectedVersion} was expected.");
+
         // The policy is being copied from another group, which already assigned its version. If this group has that
         // version or a later one, the command is either a retry or is outdated.
         if (put.Policy.Version != 0 && put.Policy.Version <= before)
@@ -73,6 +79,7 @@ public sealed partial class CoordinationState
                     new CommandResult { Error = ErrorCode.ConditionFailed, Version = before }, 0,
                     $"The access policy cannot be stored as version {put.Policy.Version}, because a different policy is already at version {before}.");
         }
+
         AccessPolicy policy = put.Policy.Clone();
         policy.Version = Math.Max(put.Policy.Version, before + 1);
         var next = new AccessControl(Settings.OperatorsAdminister);
@@ -87,14 +94,17 @@ public sealed partial class CoordinationState
                 $"This policy would prevent the caller \"{command.Identity?.Name}\" from changing it again. "
                 + $"{remedy} the operator token, which is in the server's data directory.");
         }
+
         // Write an audit record even if the change disables the policy. This record must precede the audit records of
         // any sessions and keys that the new policy removes.
         if (policy.Enabled || IsRecorded(context))
             Audit.Add(command.Identity, ClientOf(command, context), new AuditedChange("access-policy", "", before, policy.Version), context, policy.AuditKept);
+
         Access.Replace(policy);
         Quotas.Restart(this);
         if (policy.Enabled)
             RevokeForbiddenItems(context);
+
         context.Effects.AccessChanged = true;
         return new ApplyResult(new CommandResult { Outcome = Outcome.Done, Version = policy.Version }, 0);
     }
@@ -127,6 +137,7 @@ public sealed partial class CoordinationState
             else
                 EndSession(session, SessionEndReason.Revoked, context);
         }
+
         Holdings.EndForbiddenLeases(Access, context);
     }
 
@@ -145,19 +156,37 @@ public sealed partial class CoordinationState
     /// keep-alive log entry, which stores no caller identities. Omitting the identity is safe because a lease ends as
     /// soon as its owner loses permission to hold it (safety rule 28).
     /// </summary>
-    internal bool OnlyExtends(Command command) => command is { RenewLease: { } renew, SessionId: 0, RequestId: 0 }
-        && Holdings.FindLease(renew.Name, renew.LeaseId)?.Lease!.Owner is { } owner
-        && (command.Identity is { } who ? owner.Name == who.Name && owner.Is(who.Groups, who.Operator) : owner.Name == command.Caller && owner.Is([], false))
-        && FindForbidden(command) == ErrorCode.Ok;
+    internal bool OnlyExtends(Command command)
+    {
+        if (command is not { RenewLease: { } renew, SessionId: 0, RequestId: 0 })
+            return false;
+        if (Holdings.FindLease(renew.Name, renew.LeaseId)?.Lease!.Owner is not { } owner)
+            return false;
+
+        return IsSentBy(owner, command) && FindForbidden(command) == ErrorCode.Ok;
+    }
+
+    /// <summary>Returns whether a command's caller has the same name, groups and role as a principal.</summary>
+    private static bool IsSentBy(Principal owner, Command command)
+    {
+        if (command.Identity is { } who)
+            return owner.Name == who.Name && owner.Is(who.Groups, who.Operator);
+
+        return owner.Name == command.Caller && owner.Is([], false);
+    }
 
     /// <summary>
     /// Returns the result for a lease renewal that was combined into a batched keep-alive entry, after that entry was
     /// applied.
     /// </summary>
-    internal CommandResult ResultOfShared(Command renewal) =>
-        FindForbidden(renewal) is not ErrorCode.Ok and var forbidden ? new CommandResult { Error = forbidden }
-        : Renews(renewal) ? Holdings.ResultOfKeptAlive(renewal.RenewLease)
-        : new CommandResult { Error = ErrorCode.LeaseNotFound };
+    internal CommandResult ResultOfShared(Command renewal)
+    {
+        ErrorCode forbidden = FindForbidden(renewal);
+        if (forbidden != ErrorCode.Ok)
+            return new CommandResult { Error = forbidden };
+
+        return Renews(renewal) ? Holdings.ResultOfKeptAlive(renewal.RenewLease) : new CommandResult { Error = ErrorCode.LeaseNotFound };
+    }
 
     /// <summary>
     /// Returns whether a lease belongs to a different owner than the command's caller. The caller is then treated as if

@@ -51,35 +51,69 @@ public sealed partial class CoordinationState
             throw new InvalidOperationException(
                 $"Entry {index} of term {term} with timestamp {stampUs} cannot follow entry {AppliedIndex} of term {AppliedTerm}.");
         }
+
         AppliedIndex = index;
         AppliedTerm = term;
         if (stampUs > LogTimeUs)
             LogTimeUs = stampUs;
+
         if (command is not null)
             command = FeatureLevels.AsReadAt(FeatureLevel, command);
-        long reportedMs = FeatureLevel >= FeatureLevels.TimesOfDay ? unixMs ?? command?.UnixMs ?? 0 : 0;
+
+        long reportedMs = ReportedUnixMs(command, unixMs);
         NoteTimeOfDay(reportedMs);
         var context = new EntryApplyContext(index, LogTimeUs, effects) { Level = FeatureLevel, UnixMs = UnixMs, Caller = CallerOf(command) };
         SideEffectCounts before = SideEffectCounts.Of(effects);
 
         if (stampUs != 0)
             ExpireDueItems(context);
-        ApplyResult result = change is not null ? ExecuteChange(command, change, context)
-            : command is null ? new ApplyResult(Nothing, 0)
-            : Execute(command, context);
+
+        ApplyResult result = ExecuteEntry(command, change, context);
         Holdings.Serve(context);
         Config.CompactToLimits(LogTimeUs);
         Jobs.ExpireFailures(context);
+
         if (result.WaitIndex != 0)
             result = FinalIfEnded(result, effects, before.WaitsEnded);
-        if (result.Result.Error == ErrorCode.Compacted && command?.RollBackConfig is { } rollBack && ConfigCommands.DescribeLoss(rollBack) is { } loss)
-            result = result with { Message = loss };
+        if (result.Result.Error == ErrorCode.Compacted)
+            result = ExplainLostHistory(command, result);
 
         if (reportedMs > 0)
             _hash.Add(reportedMs);
+
         HashEntry(stampUs, command, result.Result);
         before.HashAllSince(effects, ref _hash);
-        return result.Result.Error == ErrorCode.RequestIdStale ? ResumeWait(command!) ?? result : result;
+
+        if (result.Result.Error == ErrorCode.RequestIdStale)
+            return ResumeWait(command!) ?? result;
+
+        return result;
+    }
+
+    /// <summary>Returns an entry's wall-clock time, or 0 if it has none or the feature level records none.</summary>
+    private long ReportedUnixMs(Command? command, long? unixMs)
+    {
+        if (FeatureLevel < FeatureLevels.TimesOfDay)
+            return 0;
+
+        return unixMs ?? command?.UnixMs ?? 0;
+    }
+
+    private ApplyResult ExecuteEntry(Command? command, ConfChangeV2? change, in EntryApplyContext context)
+    {
+        if (change is not null)
+            return ExecuteChange(command, change, context);
+
+        return command is null ? new ApplyResult(Nothing, 0) : Execute(command, context);
+    }
+
+    /// <summary>Adds the reason to the result of a rollback that failed because old values were discarded.</summary>
+    private ApplyResult ExplainLostHistory(Command? command, ApplyResult result)
+    {
+        if (command?.RollBackConfig is { } rollBack && ConfigCommands.DescribeLoss(rollBack) is { } loss)
+            return result with { Message = loss };
+
+        return result;
     }
 
     /// <summary>
@@ -90,11 +124,17 @@ public sealed partial class CoordinationState
     /// This method changes only the response. The replicated state and its hash still record the retry as rejected, as
     /// they do in every Coordinator version.
     /// </remarks>
-    private ApplyResult? ResumeWait(Command command) =>
-        command.AcquireLock is { } acquire && Sessions.Find(command.SessionId)?.FindClaimByRequest(command.RequestId) is { IsHolding: false } wait
-        && wait.Parts[0].Resource.Kind == acquire.Kind && wait.Parts[0].Resource.Name == acquire.Name
-            ? StoredCommandResult.Queued.ToApplyResult(wait.Id)
-            : null;
+    private ApplyResult? ResumeWait(Command command)
+    {
+        if (command.AcquireLock is not { } acquire)
+            return null;
+        if (Sessions.Find(command.SessionId)?.FindClaimByRequest(command.RequestId) is not { IsHolding: false } wait)
+            return null;
+
+        LockResource awaited = wait.Parts[0].Resource;
+        bool isSameResource = awaited.Kind == acquire.Kind && awaited.Name == acquire.Name;
+        return isSameResource ? StoredCommandResult.Queued.ToApplyResult(wait.Id) : null;
+    }
 
     /// <summary>
     /// Updates the recorded wall-clock time from the time in a log entry. A slightly earlier time is ignored, because a
@@ -103,8 +143,13 @@ public sealed partial class CoordinationState
     /// </summary>
     private void NoteTimeOfDay(long reportedMs)
     {
-        if (reportedMs is <= 0 or > StateSnapshotSerializer.MaxUnixMs || (reportedMs <= UnixMs && UnixMs - reportedMs <= ClocksDifferMs))
+        if (reportedMs is <= 0 or > StateSnapshotSerializer.MaxUnixMs)
             return;
+
+        bool isSlightlyBehind = reportedMs <= UnixMs && UnixMs - reportedMs <= ClocksDifferMs;
+        if (isSlightlyBehind)
+            return;
+
         UnixMs = reportedMs;
         Config.History.BeginTimes(Revision, reportedMs);
     }
@@ -117,17 +162,14 @@ public sealed partial class CoordinationState
     public bool TryGetStoredResult(Command command, out ApplyResult result)
     {
         result = default;
-        if (command.RequestId == 0
-            || command.RequestId < command.AnsweredBelow
-            || Sessions.Find(command.SessionId) is not { } session)
-        {
+        bool canHaveResult = command.RequestId != 0 && command.RequestId >= command.AnsweredBelow;
+        if (!canHaveResult || Sessions.Find(command.SessionId) is not { } session)
             return false;
-        }
-        if (!session.Requests.TryGet(command.RequestId, out RequestResultEntry stored)
-            || !stored.Fingerprint.Matches(RequestFingerprint.Of(command)))
-        {
+        if (!session.Requests.TryGet(command.RequestId, out RequestResultEntry stored))
             return false;
-        }
+        if (!stored.Fingerprint.Matches(RequestFingerprint.Of(command)))
+            return false;
+
         result = stored.Result.ToApplyResult(stored.WaitIndex);
         return true;
     }
@@ -144,9 +186,12 @@ public sealed partial class CoordinationState
     /// Returns whether a command repeats the nonce of an existing session or lease. Applying such a command would only
     /// return that session or lease.
     /// </summary>
-    internal bool KnowsNonceOf(Command command) =>
-        (command.CreateSession is { } create && Sessions.FindRepeated(create) is not null)
-        || (command.AcquireLease is { } acquire && Holdings.Leases.FindRepeated(acquire) is not null);
+    internal bool KnowsNonceOf(Command command) => command switch
+    {
+        { CreateSession: { } create } => Sessions.FindRepeated(create) is not null,
+        { AcquireLease: { } acquire } => Holdings.Leases.FindRepeated(acquire) is not null,
+        _ => false,
+    };
 
     // Ends the sessions, waiting requests, leases and other items whose deadlines have passed. The items are processed
     // by deadline and then by ID. Freed resources are granted only after all expired items have ended (safety rule 17).
@@ -176,6 +221,7 @@ public sealed partial class CoordinationState
     {
         if (Sessions.Find(expire) is not { } session)
             return Reject(ErrorCode.SessionNotFound);
+
         EndSession(session, SessionEndReason.Expired, context);
         return new ApplyResult(new CommandResult { Outcome = Outcome.Done, SessionId = session.Id }, 0);
     }
@@ -188,17 +234,30 @@ public sealed partial class CoordinationState
             return Reject(rejection.Code, rejection.Message);
         if (context.Level < FeatureLevels.GuardedReleases && FeatureLevels.IsLargeTransaction(command))
             return Reject(ErrorCode.TooManyOperations);
-        // This rejection is not stored, so that the silo can validate and propose the same request again. A retry of an
-        // applied request gets its stored result (safety rule 14).
-        if (command.ValidationBasis is { } basis && ConfigCommands.Knows(command.OperationCase) && !KnowsRequestOf(command)
-            && !StaleSettingsValidationDetector.IsCurrent(basis, Config))
-        {
+
+        // This rejection is not stored, so that the silo can validate and propose the same request again.
+        if (HasOutdatedValidation(command))
             return Reject(ErrorCode.ReleaseNotChecked, StaleSettingsValidationDetector.Outdated);
-        }
-        if (command.SessionId != 0)
-            return ExecuteInSession(command, context);
-        if (FindForbidden(command) is not ErrorCode.Ok and var forbidden)
+
+        return command.SessionId != 0 ? ExecuteInSession(command, context) : ExecuteWithoutSession(command, context);
+    }
+
+    /// <summary>Returns whether a new write was validated against settings that have changed since.</summary>
+    private bool HasOutdatedValidation(Command command)
+    {
+        if (command.ValidationBasis is not { } basis || !ConfigCommands.Knows(command.OperationCase))
+            return false;
+
+        // A retry of an applied request gets its stored result (safety rule 14).
+        return !KnowsRequestOf(command) && !StaleSettingsValidationDetector.IsCurrent(basis, Config);
+    }
+
+    private ApplyResult ExecuteWithoutSession(Command command, in EntryApplyContext context)
+    {
+        ErrorCode forbidden = FindForbidden(command);
+        if (forbidden != ErrorCode.Ok)
             return Reject(forbidden);
+
         switch (command.OperationCase)
         {
             case Command.OperationOneofCase.PutAccessPolicy:
@@ -222,9 +281,11 @@ public sealed partial class CoordinationState
                 Sessions.KeepAlive(command.KeepAlive);
                 if (context.Level >= FeatureLevels.LeasesKeptAlive)
                     Holdings.KeepLeasesAlive(command.KeepAlive);
+
                 return new ApplyResult(Nothing, 0);
             case Command.OperationOneofCase.RaiseFeatureLevel:
                 FeatureLevel = Math.Max(FeatureLevel, command.RaiseFeatureLevel.Level);
+
                 // The level determines which quotas the keys of rollouts count toward.
                 Quotas.Restart(this);
                 Jobs.NoteUpgrade(context);
@@ -272,11 +333,14 @@ public sealed partial class CoordinationState
     {
         if (Sessions.Find(command.SessionId) is not { } session || !Access.IsOwn(session.Owner, command.Identity))
             return Reject(ErrorCode.SessionNotFound);
+
         if (command.Identity is not null)
             Quotas.ChangeOwner(session, session.Owner.AfterUseBy(Access.PrincipalOf(command.Identity)));
+
         ApplyResult result = WithOperations(ExecuteOnce(session, command, context));
         if (command.AcquireLock is not null && result.Result.Outcome == Outcome.Granted)
             result.Result.TtlUs = Sessions.CollectGrant(session, command.RequestId, context.LogTimeUs);
+
         return result;
     }
 
@@ -294,13 +358,16 @@ public sealed partial class CoordinationState
                 return Reject(rejection.Code, rejection.Message);
             if (command.ChangePeers is null)
                 return Reject(ErrorCode.InvalidRequest, "A membership entry must contain a membership change.");
+
             (next, StoredCommandResult changed, string? message) = MembershipChangeApplier.Apply(Membership, command.ChangePeers);
             result = changed.ToApplyResult();
             if (message is not null)
                 result = result with { Message = message };
         }
+
         if (next is null)
             return result;
+
         Membership = next;
         MembershipNormalizer.AddTo(ref _hash, next);
         context.Effects.PeersChanged = true;
@@ -317,17 +384,20 @@ public sealed partial class CoordinationState
             return ExecuteInSession(session, command, context).ToApplyResult(context.Index);
         if (command.RequestId < requests.AnsweredBelow)
             return Reject(ErrorCode.RequestIdStale);
+
         RequestFingerprint fingerprint = RequestFingerprint.Of(command);
         if (requests.TryGet(command.RequestId, out RequestResultEntry stored))
         {
             if (!stored.Fingerprint.Matches(fingerprint))
                 return Reject(ErrorCode.RequestMismatch);
+
             // Some fields of the result are not stored in snapshots. Recompute them from the current state, so that all
             // replicas return the same result.
             bool isKept = session.FindClaimByRequest(command.RequestId) is { IsCacheable: true };
             PerResourceLockClaim? entered = stored.Result.Holds > 0 ? session.FindReentry(command.RequestId) : null;
             return LockTable.WithCurrentState(stored.Result with { IsCacheable = isKept }, entered, command.RequestId).ToApplyResult(stored.WaitIndex);
         }
+
         // CancelWait and EndSession store no result under their own request IDs, so the limit on open requests does not
         // apply to them. CancelWait stores its result under the ID of the canceled acquire request.
         bool isStored = command.OperationCase
@@ -341,6 +411,7 @@ public sealed partial class CoordinationState
             long waitIndex = result.Outcome == Outcome.Queued ? context.Index : 0;
             requests.Add(new RequestResultEntry(command.RequestId, fingerprint, result, waitIndex));
         }
+
         return result.ToApplyResult(context.Index);
     }
 
@@ -348,8 +419,10 @@ public sealed partial class CoordinationState
     {
         // A permission error is stored like any other result. A late retry therefore gets the same error and is not
         // executed, even if the caller has regained the permission (safety rule 14).
-        if (FindForbidden(command) is not ErrorCode.Ok and var forbidden)
+        ErrorCode forbidden = FindForbidden(command);
+        if (forbidden != ErrorCode.Ok)
             return StoredCommandResult.Rejected(forbidden);
+
         switch (command.OperationCase)
         {
             case Command.OperationOneofCase.EndSession:
@@ -391,11 +464,18 @@ public sealed partial class CoordinationState
     private StoredCommandResult Acquire(Session session, Command command, in EntryApplyContext context)
     {
         AcquireLock acquire = command.AcquireLock;
-        if (acquire.Run is not null && !IsOwnRun(session, acquire) && Jobs.Admit(acquire, context) is not ErrorCode.Ok and var rejected)
-            return StoredCommandResult.Rejected(rejected);
+        bool startsNewRun = acquire.Run is not null && !IsOwnRun(session, acquire);
+        if (startsNewRun)
+        {
+            ErrorCode admission = Jobs.Admit(acquire, context);
+            if (admission != ErrorCode.Ok)
+                return StoredCommandResult.Rejected(admission);
+        }
+
         StoredCommandResult result = Holdings.Acquire(session, acquire, command.RequestId, context);
         if (acquire.Run is not null && result.Outcome == Outcome.Granted)
             Jobs.Start(acquire, result.Token, context);
+
         return result;
     }
 
@@ -419,11 +499,14 @@ public sealed partial class CoordinationState
     {
         ChangeJob change = command.ChangeJob;
         StoredCommandResult result = Jobs.Change(change, context);
+
         // A change that found no matching run has changed nothing, and is therefore not audited.
         if (change.Change is JobChange.StopRun or JobChange.DismissFailure or JobChange.CancelWaiting && result.Token == 0)
             return result;
+
         if (change.Change == JobChange.StopRun)
             Holdings.RequestRelease(new RequestRelease { Name = change.Name, Token = result.Token }, context);
+
         return Recorded(result, command, new AuditedChange(ActionOf(change.Change), change.Name), context);
     }
 
@@ -444,13 +527,16 @@ public sealed partial class CoordinationState
         StoredCommandResult result = Holdings.ForceRelease(command.ForceRelease, command.Caller, ForcedReleases, context);
         if (result.Error != ErrorCode.Ok)
             return result;
+
         var change = new AuditedChange("force-release", command.ForceRelease.Name);
         if (context.Level < FeatureLevels.TimesOfDay)
             return Recorded(result, command, change, context);
+
         // Write one audit record for each released grant. The record's OldVersion field contains the ID of the affected
         // session, or the fencing token if the grant was a lease.
         foreach (ForcedReleaseRecord forced in ForcedReleases.OfEntry(context.Index))
             Record(command, change with { OldVersion = forced.SessionId != 0 ? forced.SessionId : forced.Token }, context);
+
         return result;
     }
 
@@ -462,15 +548,21 @@ public sealed partial class CoordinationState
     {
         long revisionBefore = Revision;
         StoredCommandResult result = ConfigCommands.Execute(command, session, WithAuthor(context, command.Identity, ClientOf(command, context)));
-        if (result.Error == ErrorCode.Ok && command.SecretPrefixes is { } secrets && context.Level >= FeatureLevels.SettingsArchive)
+        if (result.Error != ErrorCode.Ok)
+            return result;
+
+        if (command.SecretPrefixes is { } secrets && context.Level >= FeatureLevels.SettingsArchive)
             Config.Archive.AddSecretPrefixes(secrets.Prefixes, secrets.KeyId);
-        if (result.Error == ErrorCode.Ok && command.CompactConfig is { Key.Length: > 0 } erase && context.Level >= FeatureLevels.StoragePurges)
+
+        if (command.CompactConfig is { Key.Length: > 0 } erase && context.Level >= FeatureLevels.StoragePurges)
         {
             ErasedIndex = context.Index;
             Skipped.AddErasure(context.Index, new GracePeriod(erase.LockGraceUs, erase.LeaseGraceUs));
         }
-        if (result.Error == ErrorCode.Ok && IsRecorded(context))
+
+        if (IsRecorded(context))
             RecordConfiguration(command, revisionBefore, context);
+
         return result;
     }
 
@@ -492,6 +584,7 @@ public sealed partial class CoordinationState
             if (effects.WaitsEnded[i].EntryIndex == queued.WaitIndex)
                 return FinalResult(effects.WaitsEnded[i].Result);
         }
+
         return queued;
     }
 
@@ -519,27 +612,27 @@ public sealed partial class CoordinationState
             else
                 HashGroupCommand(command);
         }
+
         HashResult(result);
     }
 
     private void HashGroupCommand(Command command)
     {
-        if (command.OperationCase == Command.OperationOneofCase.RaiseFeatureLevel)
+        switch (command.OperationCase)
         {
-            _hash.Add((long)command.RaiseFeatureLevel.Level);
-        }
-        else if (command.OperationCase == Command.OperationOneofCase.CheckState)
-        {
-            _hash.Add(command.CheckState.VerifiedIndex);
-            _hash.Add(command.CheckState.VerifiedHash);
-        }
-        else if (command.OperationCase == Command.OperationOneofCase.SetSemaphoreLimit)
-        {
-            _hash.Add((long)command.SetSemaphoreLimit.Limit);
-        }
-        else if (command.OperationCase == Command.OperationOneofCase.PutAccessPolicy)
-        {
-            _hash.Add(command.PutAccessPolicy.Policy.Version);
+            case Command.OperationOneofCase.RaiseFeatureLevel:
+                _hash.Add((long)command.RaiseFeatureLevel.Level);
+                break;
+            case Command.OperationOneofCase.CheckState:
+                _hash.Add(command.CheckState.VerifiedIndex);
+                _hash.Add(command.CheckState.VerifiedHash);
+                break;
+            case Command.OperationOneofCase.SetSemaphoreLimit:
+                _hash.Add((long)command.SetSemaphoreLimit.Limit);
+                break;
+            case Command.OperationOneofCase.PutAccessPolicy:
+                _hash.Add(command.PutAccessPolicy.Policy.Version);
+                break;
         }
     }
 

@@ -24,6 +24,7 @@ public sealed partial class CoordinationState
     {
         if (Config.KeysOf(session.Id).Count == 0)
             return;
+
         var owner = new Identity { Name = session.Owner.Name, Operator = session.Owner.IsOperator };
         long revisionBefore = Revision;
         ConfigCommands.EndSession(session, WithAuthor(context, owner, session.Metadata));
@@ -56,6 +57,7 @@ public sealed partial class CoordinationState
             Record(command, new AuditedChange("rollback", rollBack.Prefix, revisionBefore, rollBack.Revision), context);
         else if (step is not null && FindChangedRollout(revisionBefore) is { } prefix)
             Record(command, new AuditedChange(step, prefix), context);
+
         RecordKeys(command.Identity, ClientOf(command, context), revisionBefore, step is not null || action == AuditAction.DraftRollout, context);
     }
 
@@ -69,6 +71,7 @@ public sealed partial class CoordinationState
             if (ReleaseNames.IsRelease(key) && ReleaseNames.SettingsOf(key) is var name && name.LastIndexOf('~') is >= 0 and var end)
                 return name[..end];
         }
+
         return null;
     }
 
@@ -81,6 +84,7 @@ public sealed partial class CoordinationState
             ConfigChange change = Config.History[i];
             if (omitsRollouts && ReleaseNames.IsRelease(change.Key))
                 continue;
+
             Audit.Add(
                 who, client,
                 new AuditedChange(change.After is null ? "delete" : "put", change.Key, change.Before?.Version ?? 0, change.After?.Version ?? 0),
@@ -98,6 +102,12 @@ public sealed partial class CoordinationState
     /// Returns the metadata of the command's session, or the command's own description of its client. An invalid
     /// description is ignored, because a snapshot that contained it could not be loaded.
     /// </summary>
-    private string ClientOf(Command command, in EntryApplyContext context) => Sessions.Find(command.SessionId)?.Metadata
-        ?? (context.Level >= FeatureLevels.AuditedActions && ResourceName.LabelProblem(command.Client) is null ? command.Client : "");
+    private string ClientOf(Command command, in EntryApplyContext context)
+    {
+        if (Sessions.Find(command.SessionId)?.Metadata is { } metadata)
+            return metadata;
+
+        bool isUsable = context.Level >= FeatureLevels.AuditedActions && ResourceName.LabelProblem(command.Client) is null;
+        return isUsable ? command.Client : "";
+    }
 }

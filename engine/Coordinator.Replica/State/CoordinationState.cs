@@ -25,6 +25,7 @@ public sealed partial class CoordinationState
     {
         if (settings.Problem() is { } problem)
             throw new ArgumentException($"The limit {problem} must be at least 1.", nameof(settings));
+
         Settings = settings;
         Membership = MembershipNormalizer.Canonical(membership);
         AppliedIndex = origin.Index;
@@ -200,8 +201,13 @@ public sealed partial class CoordinationState
     /// <summary>
     /// Returns whether a command releases a resource that the caller's own session holds and no request waits for.
     /// </summary>
-    internal bool IsUncontendedRelease(Command command) => command.ReleaseLock is { } release && Sessions.Find(command.SessionId) is { } session
-        && Access.IsOwn(session.Owner, command.Identity) && Holdings.IsUncontended(session, release);
+    internal bool IsUncontendedRelease(Command command)
+    {
+        if (command.ReleaseLock is not { } release || Sessions.Find(command.SessionId) is not { } session)
+            return false;
+
+        return Access.IsOwn(session.Owner, command.Identity) && Holdings.IsUncontended(session, release);
+    }
 
     /// <inheritdoc cref="LockTable.WouldQueueBehindWaiter"/>
     internal bool WouldQueueBehindWaiter(Command command) =>

@@ -248,19 +248,33 @@ public static class FeatureLevels
     public static int Required(Command command)
     {
         ArgumentNullException.ThrowIfNull(command);
-        return command.AcquireLock is { AtLeastUs: > 0 } ? LeastHolds
-            : command.AcquireLock is { Run: not null } ? Jobs
-            : command.ChangeJob is { } change ? Required(change.Change)
-            : command.AcquireLock is { Upgradeable: true } ? UpgradeableLocks
-            : command.PutJob is { Report: not null } ? JobDueTimeLedger
-            : command.PutJob is { Unregister: true } ? JobUnregistration
-            : command is { CompactConfig.Key.Length: > 0 } or { RollBackConfig.SkipLost: true } ? HistoryErasure
-            : command.CompactConfig is { RetentionUs: not 0 } ? SettingsArchive
-            : IsLargeTransaction(command) || RestrictsReports(command) ? GuardedReleases
-            : HasQuotasOfJobs(command) ? Jobs
-            : HasQuotas(command) ? Quotas
-            : Required(command.OperationCase);
+        return command switch
+        {
+            { AcquireLock.AtLeastUs: > 0 } => LeastHolds,
+            { AcquireLock.Run: not null } => Jobs,
+            { AcquireLock.Upgradeable: true } => UpgradeableLocks,
+            { ChangeJob: { } change } => Required(change.Change),
+            { PutJob.Report: not null } => JobDueTimeLedger,
+            { PutJob.Unregister: true } => JobUnregistration,
+            { CompactConfig.Key.Length: > 0 } or { RollBackConfig.SkipLost: true } => HistoryErasure,
+            { CompactConfig.RetentionUs: not 0 } => SettingsArchive,
+            _ when IsLargeTransaction(command) || RestrictsReports(command) => GuardedReleases,
+            _ when HasQuotasOfJobs(command) => Jobs,
+            _ when HasQuotas(command) => Quotas,
+            _ => Required(command.OperationCase),
+        };
     }
+
+    /// <summary>Returns whether an acquire or a release sets a field that a feature level does not know.</summary>
+    private static bool HasLaterLockField(int level, Command command) => command switch
+    {
+        { ReleaseLock.Result: not null } => level < Jobs,
+        { AcquireLock.Kept: true } when level < KeptLocks => true,
+        { AcquireLock.Upgradeable: true } when level < UpgradeableLocks => true,
+        { AcquireLock.AtLeastUs: not 0 } when level < LeastHolds => true,
+        { AcquireLock.Run: not null } when level < Jobs => true,
+        _ => false,
+    };
 
     /// <summary>Returns the message for a replica that stopped because it does not support the group's level.</summary>
     internal static string Unsupported(int level, int supported) =>
@@ -278,12 +292,14 @@ public static class FeatureLevels
             command = command.Clone();
             command.PutJob.Unregister = false;
         }
+
         if ((command.PutJob?.Report ?? command.AcquireLock?.Run?.Report) is not null && level < JobDueTimeLedger)
         {
             command = command.Clone();
             command.PutJob?.Report = null;
             command.AcquireLock?.Run.Report = null;
         }
+
         if (level < JobFailures && HasFailureDetails(command))
             command = WithoutFailureDetails(command);
         if (command.CreateSession is { ProvisionalTtlUs: not 0 } && level < ProvisionalSessions)
@@ -291,6 +307,7 @@ public static class FeatureLevels
             command = command.Clone();
             command.CreateSession.ProvisionalTtlUs = 0;
         }
+
         if (command.ValidationBasis is not null && level < ValidationGuards)
             command = new Command(command) { ValidationBasis = null };
         if (command.CompactConfig is { RetentionUs: not 0 } && level < SettingsArchive)
@@ -298,22 +315,25 @@ public static class FeatureLevels
             command = command.Clone();
             command.CompactConfig.RetentionUs = 0;
         }
+
         if (command.CompactConfig is { Key.Length: > 0 } && level < HistoryErasure)
             command = new Command(command) { CompactConfig = { Key = "" } };
         if (command.RollBackConfig is { SkipLost: true } && level < HistoryErasure)
             command = new Command(command) { RollBackConfig = { SkipLost = false } };
         if (level < GuardedReleases && RestrictsReports(command))
             command = WithoutReportGrants(command);
+
         bool isKnown = Required(command.OperationCase) <= level;
         bool isIdentified = level < AccessRights && command.Identity is not null;
         bool hasLaterQuotas = (level < Quotas && HasQuotas(command)) || (level < Jobs && HasQuotasOfJobs(command));
+
         // Remove even invalid newer fields, because earlier versions do not see them and would not reject the command.
-        bool hasLaterField = (command.ReleaseLock is { Result: not null } && level < Jobs) || (command.AcquireLock is { } acquire
-            && ((acquire.Kept && level < KeptLocks) || (acquire.Upgradeable && level < UpgradeableLocks)
-                || (acquire.AtLeastUs != 0 && level < LeastHolds) || (acquire.Run is not null && level < Jobs)));
+        bool hasLaterField = HasLaterLockField(level, command);
         bool isLaterChange = command.ChangeJob is { } change && level < Required(change.Change);
-        if (isKnown && !hasLaterField && !isIdentified && !hasLaterQuotas && !isLaterChange)
+        bool hasLaterContent = hasLaterField || hasLaterQuotas || isLaterChange;
+        if (isKnown && !isIdentified && !hasLaterContent)
             return command;
+
         Command known = command.Clone();
         if (isIdentified)
             known.Identity = null;
@@ -347,6 +367,7 @@ public static class FeatureLevels
             foreach (QuotaLimit limit in known.PutAccessPolicy.Policy.Quotas.SelectMany(quota => quota.Limits).Where(IsOfJobs))
                 limit.Kind = (QuotaKind)int.MaxValue;
         }
+
         return known;
     }
 
@@ -387,6 +408,7 @@ public static class FeatureLevels
             if (grant.Permissions.Contains(Permission.Report))
                 grant.Permissions.Add((Permission)int.MaxValue);
         }
+
         return known;
     }
 

@@ -21,6 +21,7 @@ internal sealed class SkippedIndexes
             if (index > _ranges[i].After)
                 return true;
         }
+
         return false;
     }
 
@@ -44,9 +45,18 @@ internal sealed class SkippedIndexes
     public GracePeriod GetRecentHolds(long appliedIndex)
     {
         GracePeriod holds = default;
-        long entries = 0, end = appliedIndex;
-        for (int i = _ranges.Count - 1; i >= 0 && (entries += end - _ranges[i].Before) < RememberedEntries; i--)
-            (holds, end) = (holds.AtLeast(_ranges[i].Holds), _ranges[i].After);
+        long entries = 0;
+        long end = appliedIndex;
+        for (int i = _ranges.Count - 1; i >= 0; i--)
+        {
+            entries += end - _ranges[i].Before;
+            if (entries >= RememberedEntries)
+                break;
+
+            holds = holds.AtLeast(_ranges[i].Holds);
+            end = _ranges[i].After;
+        }
+
         return holds;
     }
 

@@ -67,18 +67,20 @@ public sealed record StateSettings
     /// <summary>
     /// Returns the name of a limit that is less than 1, or <see langword="null"/> if all limits are valid.
     /// </summary>
-    internal string? Problem() =>
-        WaitersPerResource < 1 ? nameof(WaitersPerResource)
-        : HoldingsPerSession < 1 ? nameof(HoldingsPerSession)
-        : OpenRequestsPerSession < 1 ? nameof(OpenRequestsPerSession)
-        : SessionsMax < 1 ? nameof(SessionsMax)
-        : KeysPerSession < 1 ? nameof(KeysPerSession)
-        : KeysPerRevision < 1 ? nameof(KeysPerRevision)
-        : HistoryRevisions < 1 ? nameof(HistoryRevisions)
-        : HistoryAgeUs < 1 ? nameof(HistoryAgeUs)
-        : HistoryBytes < 1 ? nameof(HistoryBytes)
-        : LeasesMax < 1 ? nameof(LeasesMax)
-        : ReentriesPerHolding < 1 ? nameof(ReentriesPerHolding)
-        : ForcedReleasesKept < 1 ? nameof(ForcedReleasesKept)
-        : null;
+    internal string? Problem() => this switch
+    {
+        { WaitersPerResource: < 1 } => nameof(WaitersPerResource),
+        { HoldingsPerSession: < 1 } => nameof(HoldingsPerSession),
+        { OpenRequestsPerSession: < 1 } => nameof(OpenRequestsPerSession),
+        { SessionsMax: < 1 } => nameof(SessionsMax),
+        { KeysPerSession: < 1 } => nameof(KeysPerSession),
+        { KeysPerRevision: < 1 } => nameof(KeysPerRevision),
+        { HistoryRevisions: < 1 } => nameof(HistoryRevisions),
+        { HistoryAgeUs: < 1 } => nameof(HistoryAgeUs),
+        { HistoryBytes: < 1 } => nameof(HistoryBytes),
+        { LeasesMax: < 1 } => nameof(LeasesMax),
+        { ReentriesPerHolding: < 1 } => nameof(ReentriesPerHolding),
+        { ForcedReleasesKept: < 1 } => nameof(ForcedReleasesKept),
+        _ => null,
+    };
 }

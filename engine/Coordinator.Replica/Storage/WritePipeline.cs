@@ -78,16 +78,20 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
             // conflicts with them.
             foreach (Entry entry in _pending)
                 UnwrittenBytes -= SizeOf(entry);
+
             _pending.Clear();
             _install = snapshot;
             _prepared = null;
         }
+
         AddEntries(append);
+
         // A zero term means that the message has no hard state.
         if (append.Term > Term.Zero)
         {
             if (append.Commit > _wanted.Commit)
                 _commitChangedUs = nowUs;
+
             _wanted = new HardState(append.Term, append.Vote, Math.Max(append.Commit, _wanted.Commit));
         }
     }
@@ -140,14 +144,16 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     }
 
     /// <summary>Whether everything is stored, including the commit index, and no compaction is pending.</summary>
-    public bool IsIdle =>
-        InFlight is null && !MustWrite && !CompactionDue && _deferred.Count == 0 && _wanted.Commit == _stored.Commit;
+    public bool IsIdle => InFlight is null && _deferred.Count == 0 && !HasUnstoredChanges;
+
+    private bool HasUnstoredChanges => MustWrite || CompactionDue || _wanted.Commit != _stored.Commit;
 
     /// <summary>Releases the deferred messages if all data is durable and no write is in flight.</summary>
     public bool TryTakeDeferred(List<DeferredMessage> taken)
     {
         if (InFlight is not null || MustWrite || _deferred.Count == 0)
             return false;
+
         taken.AddRange(_deferred);
         _deferred.Clear();
         return true;
@@ -155,12 +161,16 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
 
     public PeerWrite? TryBegin(long nowUs)
     {
-        if (InFlight is not null || (_install is not null && _prepared is null))
+        bool awaitsSnapshotChunks = _install is not null && _prepared is null;
+        if (InFlight is not null || awaitsSnapshotChunks)
             return null;
-        bool lazilyDue = (WantedCommit() > _stored.Commit && nowUs - _commitChangedUs >= options.LazyCommitUs)
-            || (sightings.UnstoredSinceUs is { } seenUs && nowUs - seenUs >= options.LazyCommitUs);
-        if (!MustWrite && !lazilyDue && !CompactionDue)
+
+        bool isCommitIndexDue = WantedCommit() > _stored.Commit && nowUs - _commitChangedUs >= options.LazyCommitUs;
+        bool areObservedPositionsDue = sightings.UnstoredSinceUs is { } seenUs && nowUs - seenUs >= options.LazyCommitUs;
+        bool isLazyWriteDue = isCommitIndexDue || areObservedPositionsDue;
+        if (!MustWrite && !isLazyWriteDue && !CompactionDue)
             return null;
+
         _inFlightPromises = MustWrite;
         InFlight = new PeerWrite
         {
@@ -176,7 +186,8 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         };
         _inFlightEntries = _pending;
         _pending = [];
-        (_inFlightSnapshot, _prepared) = (_prepared, null);
+        _inFlightSnapshot = _prepared;
+        _prepared = null;
         _inFlightDeferred.AddRange(_deferred);
         _deferred.Clear();
         return InFlight;
@@ -194,11 +205,13 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         AcknowledgedWriteSeq = write.WriteSeq;
         if (_inFlightPromises)
             PromisedWriteSeq = write.WriteSeq;
+
         _stored = write.HardState;
         WrittenSnapshot? switched = _inFlightSnapshot;
         _inFlightSnapshot = null;
         if (switched is not null)
             SwitchTo(switched, write.ReplaceLog);
+
         AppendToMirror();
         mirror.SetHardState(write.HardState);
         if (write.CompactThrough > 0)
@@ -206,14 +219,17 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
             _compactedThrough = write.CompactThrough;
             mirror.Compact(write.CompactThrough);
         }
+
         released.AddRange(_inFlightDeferred);
         _inFlightDeferred.Clear();
         return switched;
     }
 
-    private bool MustWrite =>
-        _pending.Count > 0 || _prepared is not null || _install is not null
-        || _wanted.Term != _stored.Term || _wanted.Vote != _stored.Vote;
+    private bool MustWrite => _pending.Count > 0 || HasUnstoredSnapshot || HasUnstoredTermOrVote;
+
+    private bool HasUnstoredSnapshot => _prepared is not null || _install is not null;
+
+    private bool HasUnstoredTermOrVote => _wanted.Term != _stored.Term || _wanted.Vote != _stored.Vote;
 
     private bool CompactionDue => _compactTarget > _compactedThrough;
 
@@ -242,6 +258,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
             if (bytes > maxBytes)
                 return index;
         }
+
         return before;
     }
 
@@ -253,11 +270,13 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     {
         if (!CompactionDue)
             return 0;
+
         long last = Math.Min(_compactTarget, _compactedThrough + Math.Max(options.CompactRowsPerWrite, 2 * _pending.Count));
         long bytes = Math.Max(options.CompactBytesPerWrite, 2 * UnwrittenBytes);
         long through = _compactedThrough + 1;
         while (through < last && (bytes -= SizeAt(mirror, through + 1)) >= 0)
             through++;
+
         return through;
     }
 
@@ -273,7 +292,9 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         EntrySlice entries = append.Entries;
         if (entries.IsEmpty)
             return;
+
         long first = entries[0].Index;
+
         // Drop any conflicting tail that has not been written yet.
         int keep = _pending.Count;
         while (keep > 0 && _pending[keep - 1].Index >= first)
@@ -281,6 +302,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
             UnwrittenBytes -= SizeOf(_pending[keep - 1]);
             keep--;
         }
+
         _pending.RemoveRange(keep, _pending.Count - keep);
         foreach (Entry entry in entries)
         {
@@ -313,11 +335,13 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     {
         if (_inFlightEntries.Count == 0)
             return;
+
         foreach (Entry entry in _inFlightEntries)
         {
             UnwrittenBytes -= SizeOf(entry);
             _bytesSinceSnapshot += SizeOf(entry);
         }
+
         mirror.Append(CollectionsMarshal.AsSpan(_inFlightEntries));
         DurableLastIndex = _inFlightEntries[^1].Index;
         _inFlightEntries = [];

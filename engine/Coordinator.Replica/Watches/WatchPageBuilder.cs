@@ -43,6 +43,7 @@ internal static class WatchPageBuilder
     {
         if (fromRevision == 0)
             return new WatchPage { NextRevision = state.Revision + 1 };
+
         ConfigEventPage read = noted is null
             ? state.ReadEvents(watch.Key, watch.IsPrefix, fromRevision, maxBytes, watch.WithPrevious)
             : ConfigEventPage.Of(state.Config, noted, fromRevision, maxBytes, watch.WithPrevious);
@@ -56,16 +57,19 @@ internal static class WatchPageBuilder
                 CompactedRevision = read.Error == ErrorCode.Compacted ? state.Config.History.CompactedRevision : 0,
             };
         }
+
         // If there are no events, respond only if the read stopped at its scan limit before reaching the current
         // revision. The empty batch then lets the watcher continue from that point.
         if (read.Revisions.Count == 0 && read.NextRevision > state.Revision)
             return null;
+
         var page = new WatchPage { NextRevision = read.NextRevision };
         foreach (ConfigRevisionEvents revision in read.Revisions)
         {
             foreach (ConfigKeyChangeEvent change in revision.Events)
                 page.Events.Add(Describe(change, revision.Revision));
         }
+
         return page;
     }
 
@@ -90,6 +94,7 @@ internal static class WatchPageBuilder
                 Message = $"Cannot continue after audit record {from - 1}, because the audit log ends at record {log.NextNumber - 1}.",
             };
         }
+
         if (from != 0 && from < log.FirstNumber)
         {
             return new WatchPage
@@ -99,8 +104,10 @@ internal static class WatchPageBuilder
                     + $"Continue after record {log.FirstNumber - 1}, and increase auditKept in the access policy.",
             };
         }
+
         if (from == log.NextNumber)
             return null;
+
         var page = new WatchPage { NextAuditNumber = Math.Max(from, log.FirstNumber) };
         int bytes = 0;
         foreach (AuditEntry entry in log.After(page.NextAuditNumber - 1))
@@ -109,9 +116,11 @@ internal static class WatchPageBuilder
             bytes += record.CalculateSize();
             if (bytes > maxBytes && page.Audit.Count > 0)
                 break;
+
             page.Audit.Add(record);
             page.NextAuditNumber = entry.Number + 1;
         }
+
         return page;
     }
 
@@ -123,6 +132,7 @@ internal static class WatchPageBuilder
             ElectionChanged leader = LockTable.Describe(election);
             now = new ElectionState { Token = leader.Token, SessionId = leader.LeaderSessionId, Value = leader.Value };
         }
+
         return now.Equals(observe.Seen) ? null : new WatchPage { Election = now };
     }
 
@@ -132,9 +142,11 @@ internal static class WatchPageBuilder
             return new WatchPage { Error = ErrorCode.SessionNotFound, Message = ErrorText.Of(ErrorCode.SessionNotFound) };
         if (session.NoticeIndex <= observe.SeenNotice)
             return null;
+
         var notices = new SessionNotices { SessionId = session.Id, Notice = session.NoticeIndex };
         foreach (LockClaim claim in session.HoldingsInOrder())
             notices.Holdings.AddRange(claim.Parts.Select(Describe));
+
         return new WatchPage { Session = notices };
     }
 

@@ -97,6 +97,7 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
             if (!IsForbidden(ticket))
                 Serve(ticket);
         }
+
         _taken.Clear();
         _sharedPages.Clear();
     }
@@ -152,6 +153,7 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
     {
         if (IsForbidden(ticket))
             return;
+
         if (WatchPageBuilder.Next(replica.State, ticket, replica.Options.WatchPageBytes, time.NowUs) is { } page)
             Respond(ticket, page);
         else if (ticket.IsOpen || TryOpen(ticket))
@@ -169,6 +171,7 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
             End(ticket, forbidden, ErrorText.Of(forbidden));
             return true;
         }
+
         return false;
     }
 
@@ -177,6 +180,7 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
         ticket.DeadlineUs = replica.NowUs + replica.Options.QueryTimeoutUs;
         if (_waiting.TryOpen(ticket))
             return true;
+
         Reject(ticket, ErrorCode.TooManyWatches);
         return false;
     }
@@ -197,6 +201,7 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
             Evaluate(ticket);
             return;
         }
+
         var asked = (config.Key, config.IsPrefix, ticket.NextRevision, config.WithPrevious);
         if (_sharedPages.TryGetValue(asked, out WatchPage? shared))
         {
@@ -207,6 +212,7 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
             _sharedPages.Add(asked, page);
             Respond(ticket, page);
         }
+
         ticket.Changes = null;
     }
 
@@ -222,6 +228,7 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
             else
                 Respond(ticket, WatchPageBuilder.Progress(replica.State, ticket));
         }
+
         _taken.Clear();
     }
 
@@ -245,8 +252,10 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
     {
         if (ticket.IsSettled)
             return;
+
         ticket.IsSettled = true;
         _waiting.Close(ticket);
+
         // Keep the replica from going idle, because the watcher will immediately request the next batch of events.
         quiescence.StayAwake();
         replica.Effects.WatchesAnswered.Add((ticket, page));

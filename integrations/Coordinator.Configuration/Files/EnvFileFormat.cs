@@ -59,6 +59,7 @@ internal static partial class EnvFileFormat
                 at = end + 1;
                 continue;
             }
+
             // Handle the cmd syntax set "NAME=VALUE", in which the quotes surround the whole assignment.
             if (line.StartsWith("set \"", StringComparison.OrdinalIgnoreCase) && line[^1] == '"' && line.Contains('='))
             {
@@ -67,6 +68,7 @@ internal static partial class EnvFileFormat
                 at = end + 1;
                 continue;
             }
+
             int equals = text.IndexOf('=', at, end - at);
             string name = equals < 0 ? "" : NameIn(text[at..equals]);
             if (name.Length == 0 || OtherFormat(name) is not null)
@@ -76,16 +78,11 @@ internal static partial class EnvFileFormat
                     : "Expected NAME=VALUE";
                 throw new FormatException($"{what} ({PlaceOf(text, at)}).");
             }
+
             string read = ReadValue(text, equals + 1, AssignerOf(line), out at);
-            // Single quotes and escapes show that the text is meant literally.
-            ReadOnlySpan<char> written = text.AsSpan()[(equals + 1)..(at - 1)].TrimStart();
-            // The warning omits the value, which is often a password.
-            Add(name, read, written is ['#', ..] && (text[equals + 1] == '#' || written is [_, not (' ' or '\t' or '#'), ..])
-                ? $"{name} is empty, because an unquoted # starts a comment. If # is part of the value, write {name}='#...'."
-                : written is not ['\'', ..] && Reference().IsMatch(written) && Reference().IsMatch(read)
-                ? $"{name} refers to a variable, which is not expanded. Expand it first, for example with envsubst, or put the value in single quotes."
-                : null);
+            Add(name, read, FindWarning(name, read, text.AsSpan()[(equals + 1)..(at - 1)]));
         }
+
         return new EnvFileSettings([.. settings.Values]);
 
         void Add(string name, string value, string? warning)
@@ -93,6 +90,23 @@ internal static partial class EnvFileFormat
             string path = name.Trim().Replace(Separator, ":", StringComparison.Ordinal);
             settings[path] = new Setting(path, value) { Warning = warning };
         }
+    }
+
+    /// <summary>Returns a warning if a value is probably not what its author meant, or null.</summary>
+    /// <remarks>The warning omits the value, which is often a password.</remarks>
+    /// <param name="source">The text after the equals sign.</param>
+    private static string? FindWarning(string name, string value, ReadOnlySpan<char> source)
+    {
+        ReadOnlySpan<char> written = source.TrimStart();
+        bool mightStartWithHash = source is ['#', ..] || written is ['#', not (' ' or '\t' or '#'), ..];
+        if (mightStartWithHash)
+            return $"{name} is empty, because an unquoted # starts a comment. If # is part of the value, write {name}='#...'.";
+
+        // Single quotes and escapes show that the text is meant literally.
+        if (written is not ['\'', ..] && Reference().IsMatch(written) && Reference().IsMatch(value))
+            return $"{name} refers to a variable, which is not expanded. Expand it first, for example with envsubst, or put the value in single quotes.";
+
+        return null;
     }
 
     public static string Format(IEnumerable<Setting> settings)
@@ -204,20 +218,34 @@ internal static partial class EnvFileFormat
             value.Append(escaped < 0 ? text[i] : Escaped[escaped]);
             i += escaped < 0 ? 1 : 2;
         }
+
         if (i >= text.Length)
             throw new FormatException($"The value at {PlaceOf(text, at)} has no closing {quote}.");
+
         int end = EndOfLine(text, i);
         string rest = text[(i + 1)..end].Trim();
         if (rest.Length > 0 && rest[0] is not ('#' or ';'))
             throw new FormatException($"Unexpected text follows the closing {quote} at {PlaceOf(text, i)}.");
+
         // Text after a semicolon is a comment unless it looks like another assignment.
-        if (rest.StartsWith(';') && rest[1..].Trim() is var more
-            && (AssignerOf(more) is not null || more.IndexOfAny(['=', ' ']) is > 0 and var sign && more[sign] == '='))
+        if (rest.StartsWith(';'))
         {
-            throw AnotherIn(text, text.IndexOf(more, i, StringComparison.Ordinal));
+            string more = rest[1..].Trim();
+            if (LooksLikeAssignment(more))
+                throw AnotherIn(text, text.IndexOf(more, i, StringComparison.Ordinal));
         }
+
         next = end + 1;
         return value.ToString();
+    }
+
+    private static bool LooksLikeAssignment(string text)
+    {
+        if (AssignerOf(text) is not null)
+            return true;
+
+        int endOfName = text.IndexOfAny(['=', ' ']);
+        return endOfName > 0 && text[endOfName] == '=';
     }
 
     private static string Quote(string value)

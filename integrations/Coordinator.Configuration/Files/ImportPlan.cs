@@ -408,9 +408,17 @@ internal sealed class ImportPlan
     /// <summary>
     /// Returns whether a stored list already has this text, so that no key needs to override the list.
     /// </summary>
-    private bool IsItemInEffect(string path, Setting setting) =>
-        !setting.IsJson && SettingPath.AncestorsOf(path).Any(_keys.ContainsKey) && !SettingPath.AncestorsOf(path).Any(_imported.Contains)
-        && _inEffect.Value.IsWhole(path) && _inEffect.Value.TryGetValue(path, out string? value) && (value ?? "") == setting.Value;
+    private bool IsItemInEffect(string path, Setting setting)
+    {
+        if (setting.IsJson)
+            return false;
+
+        bool isInKeptList = SettingPath.AncestorsOf(path).Any(_keys.ContainsKey) && !SettingPath.AncestorsOf(path).Any(_imported.Contains);
+        if (!isInKeptList || !_inEffect.Value.IsWhole(path))
+            return false;
+
+        return _inEffect.Value.TryGetValue(path, out string? value) && (value ?? "") == setting.Value;
+    }
 
     private static bool IsAtOrBelow(string path, HashSet<string> parents) => parents.Contains(path) || SettingPath.AncestorsOf(path).Any(parents.Contains);
 }

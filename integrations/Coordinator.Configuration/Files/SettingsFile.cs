@@ -93,8 +93,16 @@ public static class SettingsFile
     private static bool IsList(string text) =>
         text.AsSpan().TrimStart() is ['[', .. var items] && items.TrimStart() is ['{' or '[' or '"' or ']', ..];
 
-    private static bool IsJson(string name, string text) => HasExtension(name, ".json") || HasExtension(name, ".jsonc")
-        || (!IsEnv(name) && (text.AsSpan().TrimStart() is ['{', ..] or ['/', '/' or '*', ..] || IsList(text)));
+    private static bool IsJson(string name, string text)
+    {
+        if (HasExtension(name, ".json") || HasExtension(name, ".jsonc"))
+            return true;
+        if (IsEnv(name))
+            return false;
+
+        bool startsWithObjectOrComment = text.AsSpan().TrimStart() is ['{', ..] or ['/', '/' or '*', ..];
+        return startsWithObjectOrComment || IsList(text);
+    }
 
     private static bool IsProperties(string name, string text) =>
         HasExtension(name, ".properties") || (!IsEnv(name) && PropertiesFileFormat.IsRecognized(text));

@@ -34,9 +34,21 @@ internal sealed class ScopedSettingsView(Func<MergedSettings> latest)
             (exists, value) = (false, null);
         else if (reads is not null)
             reads.AddValue(path);
-        else if (!_read.ContainsKey(path) && (exists || _missingCount < MaxMissingPaths) && _read.TryAdd(path, true) && !exists)
-            Interlocked.Increment(ref _missingCount);
+        else
+            RememberRead(path, exists);
+
         return exists || settings.IsWhole(SettingPath.ParentOf(path));
+    }
+
+    /// <summary>Records that the application has read a path. The number of missing paths is limited.</summary>
+    private void RememberRead(string path, bool exists)
+    {
+        bool hasRoom = exists || _missingCount < MaxMissingPaths;
+        if (!hasRoom || _read.ContainsKey(path))
+            return;
+
+        if (_read.TryAdd(path, true) && !exists)
+            Interlocked.Increment(ref _missingCount);
     }
 
     public IEnumerable<string> ChildKeys(IEnumerable<string> earlierKeys, string? parentPath)

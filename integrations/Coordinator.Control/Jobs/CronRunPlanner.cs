@@ -22,6 +22,7 @@ internal static class CronRunPlanner
         PendingRun? pending = job.AlsoPending.FirstOrDefault(other => other.DueUnixMs == dueUnixMs) ?? job.Pending;
         if (job.Paused && pending is not { AskedFor: true })
             return new CronRunAction.End("The job is paused. Run \"coordctl job resume\" to resume it.");
+
         if (job.Run is { } run)
         {
             // If the due time is still in the future by the cluster's clock, this machine's clock is ahead. Wait until
@@ -30,27 +31,35 @@ internal static class CronRunPlanner
             long untilDueMs = dueUnixMs - (run.StartedUnixMs + run.StartedAgoUs / 1000);
             if (untilDueMs > 0)
                 return new CronRunAction.Wait(TimeSpan.FromMilliseconds(untilDueMs));
+
             bool isAskedFor = pending is { AskedFor: true } && pending.DueUnixMs == dueUnixMs;
+
             // A rerun is not an overlap, so the scheduled run starts after it.
             bool followsRerun = run.Rerun && dueUnixMs > job.DueAfterUnixMs && !job.Paused;
-            return isAskedFor || followsRerun || (stays && run.DueUnixMs == dueUnixMs)
-                ? new CronRunAction.Wait(null)
-                : new CronRunAction.End(
-                    $"{run.Instance} has been running the job for {CommandLineDurationFormat.Format(TimeSpan.FromMicroseconds(run.StartedAgoUs))}.");
+            bool awaitsOutcome = stays && run.DueUnixMs == dueUnixMs;
+            if (isAskedFor || followsRerun || awaitsOutcome)
+                return new CronRunAction.Wait(null);
+
+            string elapsed = CommandLineDurationFormat.Format(TimeSpan.FromMicroseconds(run.StartedAgoUs));
+            return new CronRunAction.End($"{run.Instance} has been running the job for {elapsed}.");
         }
+
         if (!job.Paused && dueUnixMs > job.DueAfterUnixMs)
             return new CronRunAction.Start(dueUnixMs, Attempt: 1, Failures: 0);
         if (pending?.DueUnixMs != dueUnixMs && job.Skipped.Any(range => range.Reason == SkipReason.Canceled && range.FirstDueUnixMs == dueUnixMs))
             return new CronRunAction.End("A user canceled the run.") { IsProblem = true };
+
         if (pending is null)
         {
             bool isUnknown = job.Runs is [{ Outcome: RunOutcome.Lost, Message.Length: > 0 } last, ..] && last.DueUnixMs == dueUnixMs;
             return new CronRunAction.End(Describe(job)) { IsProblem = isUnknown };
         }
+
         if (job.Runs.Count(run => run.DueUnixMs == pending.DueUnixMs && run.Rerun == pending.Rerun && run.Outcome == RunOutcome.Lost) >= MaxLosses)
             return new CronRunAction.End($"{Describe(job)} The run was lost {MaxLosses} times and will not be restarted.") { IsProblem = true };
         if (pending.WaitUs == 0)
             return new CronRunAction.Start(pending.DueUnixMs, pending.Attempt, pending.Failures);
+
         TimeSpan wait = TimeSpan.FromMicroseconds(pending.WaitUs);
         return stays && pending.DueUnixMs == dueUnixMs
             ? new CronRunAction.Wait(wait)

@@ -234,14 +234,21 @@ internal static class JobCommands
         job.Run?.Instance ?? (job.Runs is [var latest, ..] ? latest.Instance : ""),
     ];
 
-    private static string NextOf(JobDescription job) =>
-        job.Pending is { } pending && (pending.IsAskedFor || !job.IsPaused)
-            ? $"{(pending.IsAskedFor ? "requested" : $"attempt {pending.Attempt}")}"
-                + $"{(pending.Wait > TimeSpan.Zero ? $" in {CommandLineDurationFormat.Format(pending.Wait)}" : "")}"
-        : job.IsPaused ? "paused"
-        : job.NextDue is { } next ? HumanTimeFormat.Format(next)
-        : job.Schedule == JobSchedule.Manual ? "on request"
-        : "unknown";
+    private static string NextOf(JobDescription job)
+    {
+        if (job.Pending is { } pending && (pending.IsAskedFor || !job.IsPaused))
+        {
+            string run = pending.IsAskedFor ? "requested" : $"attempt {pending.Attempt}";
+            return pending.Wait > TimeSpan.Zero ? $"{run} in {CommandLineDurationFormat.Format(pending.Wait)}" : run;
+        }
+
+        if (job.IsPaused)
+            return "paused";
+        if (job.NextDue is { } next)
+            return HumanTimeFormat.Format(next);
+
+        return job.Schedule == JobSchedule.Manual ? "on request" : "unknown";
+    }
 
     public static string OutcomeOf(JobRunDescription run) => run.Outcome switch
     {

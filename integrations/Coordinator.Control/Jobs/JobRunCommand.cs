@@ -82,8 +82,13 @@ internal static class JobRunCommand
     }
 
     /// <summary>Returns a name for the time zone that is the same on all operating systems.</summary>
-    internal static string ZoneOf(TimeZoneInfo local) =>
-        local is { BaseUtcOffset.Ticks: 0, SupportsDaylightSavingTime: false } && local.Id.Contains("UTC", StringComparison.OrdinalIgnoreCase) ? "UTC"
-        : !local.HasIanaId && TimeZoneInfo.TryConvertWindowsIdToIanaId(local.Id, out string? id) ? id
-        : local.Id;
+    internal static string ZoneOf(TimeZoneInfo local)
+    {
+        if (local is { BaseUtcOffset.Ticks: 0, SupportsDaylightSavingTime: false } && local.Id.Contains("UTC", StringComparison.OrdinalIgnoreCase))
+            return "UTC";
+        if (!local.HasIanaId && TimeZoneInfo.TryConvertWindowsIdToIanaId(local.Id, out string? id))
+            return id;
+
+        return local.Id;
+    }
 }

@@ -41,10 +41,16 @@ internal sealed class MacProcessTree : UnixProcessTree
                 fields[2].StartsWith('Z'))),
     ];
 
-    protected override bool IsOrphanOf(int command, ListedProcess process) =>
-        (process.Parent == FirstProcess || SessionOf(process.Parent) != SessionOf(process.Process.Id))
-        && GroupOf(process.Process.Id) is var group && (group == GroupOf(0) || group == command)
-        && !_before.Contains(process.Process);
+    protected override bool IsOrphanOf(int command, ListedProcess process)
+    {
+        bool isReparented = process.Parent == FirstProcess || SessionOf(process.Parent) != SessionOf(process.Process.Id);
+        if (!isReparented)
+            return false;
+
+        int group = GroupOf(process.Process.Id);
+        bool isInCommandGroup = group == GroupOf(0) || group == command;
+        return isInCommandGroup && !_before.Contains(process.Process);
+    }
 
     private static string RunPs(params string[] words)
     {

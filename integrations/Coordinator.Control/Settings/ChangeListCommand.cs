@@ -25,21 +25,26 @@ internal static class ChangeListCommand
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             string name = parsed.GetRequiredValue(key);
             DateTimeOffset? then = TimeOptionFactory.Read(parsed, at), from = TimeOptionFactory.Read(parsed, since), to = TimeOptionFactory.Read(parsed, until);
+
             // A key can end with a colon too, and then takes precedence.
             List<ConfigChangeOutput> changes = name.Length == 0 || name.EndsWith('/') ? [] : await ReadKeyAsync(client.Configuration, name, cancelled);
             bool isPrefix = changes.Count == 0 && SettingPath.IsPrefix(name);
             if (isPrefix && then is not null)
                 throw new ArgumentException("--at requires a key. For a prefix, use --since and --until, or \"config ls --at\".");
+
             if (isPrefix)
                 changes = await ReadAsync(client.Configuration, new() { Prefix = name, FromUnixMs = UnixMsOf(from), ToUnixMs = UnixMsOf(to) }, cancelled);
             if (then is not null)
             {
                 long revision = await client.Configuration.FindRevisionAsync(then.Value, name, cancelled);
+
                 // This read fails with the reason if the value of that time was discarded.
                 await client.Configuration.GetAsync(name, new ReadOptions { Revision = revision }, cancelled);
                 changes = [.. changes.Where(change => change.Revision <= revision).TakeLast(1)];
             }
+
             changes.RemoveAll(change => (change.At ?? DateTimeOffset.MinValue) < from || change.At > to);
+
             // Scripts expect a value in each put of one key.
             if (CommandOutputWriter.IsJson(parsed) && !isPrefix)
                 changes.RemoveAll(change => change.Lost is true);
@@ -48,12 +53,20 @@ internal static class ChangeListCommand
                 Write(parsed, changes, isPrefix ? name : null);
                 return ExitCode.Done;
             }
-            await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(
-                $"coordctl: no value or change {(isPrefix ? "under" : "of key")} {name} was found "
-                + $"{((then ?? from ?? to) is null ? "in the retained history" : "for that time")}.{(isPrefix ? "" : $" For a prefix, use {name}/")}"));
+
+            bool hasTime = (then ?? from ?? to) is not null;
+            await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(DescribeEmptyResult(name, isPrefix, hasTime)));
             return ExitCode.No;
         });
         return history;
+    }
+
+    private static string DescribeEmptyResult(string name, bool isPrefix, bool hasTime)
+    {
+        string period = hasTime ? "for that time" : "in the retained history";
+        return isPrefix
+            ? $"coordctl: no value or change under {name} was found {period}."
+            : $"coordctl: no value or change of key {name} was found {period}. For a prefix, use {name}/";
     }
 
     /// <summary>Reads the changes of one key, oldest first.</summary>

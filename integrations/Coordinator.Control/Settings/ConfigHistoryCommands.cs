@@ -63,17 +63,25 @@ internal static class ConfigHistoryCommands
                 .. old.Keys.Union(now.Keys).Order(StringComparer.Ordinal)
                     .Select(key => (Key: key, Old: old.GetValueOrDefault(key), New: now.GetValueOrDefault(key)))
                     .Where(pair => pair.Old?.ModifyRevision != pair.New?.ModifyRevision)
-                    .Where(pair => !(pair.Old is null && wasLost(pair.Key)) && !(pair.New is null && isLost(pair.Key)))
-                    .Select(pair => new ConfigChangeOutput(
-                        pair.New is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put, pair.Key, pair.Old is { } was ? ConfigEntryOutput.Of(was) : null,
-                        pair.New is { } isNow ? ConfigEntryOutput.Of(isNow) : null, pair.New?.ModifyRevision, pair.New?.ModifiedAt)),
+                    .Where(pair => pair.Old is not null || !wasLost(pair.Key))
+                    .Where(pair => pair.New is not null || !isLost(pair.Key))
+                    .Select(pair => ChangeBetween(pair.Key, pair.Old, pair.New)),
             ];
             foreach (ConfigChangeOutput change in changes)
                 change.Write(parsed);
+
             ConfigChangeOutput.WriteLost(Console.Out, earlier.Lost.Union(later.Lost), CommandOutputWriter.IsJson(parsed));
             return changes.Length + earlier.Lost.Count + later.Lost.Count > 0 ? ExitCode.Done : ExitCode.No;
         });
         return diff;
+    }
+
+    private static ConfigChangeOutput ChangeBetween(string key, ConfigEntry? earlier, ConfigEntry? later)
+    {
+        ConfigChangeKind kind = later is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put;
+        ConfigEntryOutput? before = earlier is null ? null : ConfigEntryOutput.Of(earlier);
+        ConfigEntryOutput? after = later is null ? null : ConfigEntryOutput.Of(later);
+        return new ConfigChangeOutput(kind, key, before, after, later?.ModifyRevision, later?.ModifiedAt);
     }
 
     public static Command RollBack()

@@ -31,9 +31,15 @@ internal static class SettingDiff
     }
 
     /// <summary>Returns the changed part of a new value for one cell of a table.</summary>
-    public static string Summarize(ConfigEntryOutput? before, ConfigEntryOutput after) => before is null || !IsAbridged(after)
-        ? after.Listed
-        : Limit(string.Join(", ", Compare(before, after).Select(one => one.Path.Length == 0 ? one.After : $"…{one.Path} = {one.After ?? "(deleted)"}")));
+    public static string Summarize(ConfigEntryOutput? before, ConfigEntryOutput after)
+    {
+        if (before is null || !IsAbridged(after))
+            return after.Listed;
+
+        return Limit(string.Join(", ", Compare(before, after).Select(Describe)));
+
+        static string? Describe(Difference one) => one.Path.Length == 0 ? one.After : $"…{one.Path} = {one.After ?? "(deleted)"}";
+    }
 
     private static List<Difference> Compare(ConfigEntryOutput? before, ConfigEntryOutput? after)
     {

@@ -83,13 +83,27 @@ internal sealed class DelegateJobFactory
         public bool IsToken => (Nullable.GetUnderlyingType(type) ?? type) == typeof(CancellationToken);
 
         /// <summary>Returns false if the container cannot list its services.</summary>
-        public bool IsMissingFrom(IServiceProvider services) => !IsRun && !IsToken && !_isOptional && (Key is null
-            ? services.GetService<IServiceProviderIsService>()?.IsService(type)
-            : services.GetService<IServiceProviderIsKeyedService>()?.IsKeyedService(type, Key)) == false;
+        public bool IsMissingFrom(IServiceProvider services)
+        {
+            if (IsRun || IsToken || _isOptional)
+                return false;
 
-        public object? Resolve(IServiceProvider scope) => IsRun || IsToken ? null
-            : !_isOptional ? (Key is null ? scope.GetRequiredService(type) : scope.GetRequiredKeyedService(type, Key))
-            : (Key is null ? scope.GetService(type) : scope.GetKeyedService(type, Key)) ?? (declared.HasDefaultValue ? declared.DefaultValue : null);
+            bool? isRegistered = Key is null
+                ? services.GetService<IServiceProviderIsService>()?.IsService(type)
+                : services.GetService<IServiceProviderIsKeyedService>()?.IsKeyedService(type, Key);
+            return isRegistered == false;
+        }
+
+        public object? Resolve(IServiceProvider scope)
+        {
+            if (IsRun || IsToken)
+                return null;
+            if (!_isOptional)
+                return Key is null ? scope.GetRequiredService(type) : scope.GetRequiredKeyedService(type, Key);
+
+            object? service = Key is null ? scope.GetService(type) : scope.GetKeyedService(type, Key);
+            return service ?? (declared.HasDefaultValue ? declared.DefaultValue : null);
+        }
     }
 
     private sealed class DelegateJob(DelegateJobFactory factory, object?[] services) : ScheduledJob

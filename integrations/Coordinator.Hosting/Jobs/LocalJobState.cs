@@ -174,9 +174,16 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
         lock (_gate)
         {
             ObserveClock(own);
-            return _isScheduleNew || (_info is { } info && (info.Schedule == Schedule.Text
-                ? _isNextDueStale || _isClockCorrected || (IsAhead(info, own) && (own - _putAt).Duration() >= CorrectionPause)
-                : !_isPut && !info.Followed));
+            if (_isScheduleNew)
+                return true;
+            if (_info is not { } info)
+                return false;
+            if (info.Schedule != Schedule.Text)
+                return !_isPut && !info.Followed;
+            if (_isNextDueStale || _isClockCorrected)
+                return true;
+
+            return IsAhead(info, own) && (own - _putAt).Duration() >= CorrectionPause;
         }
     }
 

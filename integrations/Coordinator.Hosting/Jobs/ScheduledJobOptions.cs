@@ -214,10 +214,14 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, ISupportsDeferred
     /// Whether a former holder's transaction blocked the attempt. A job that restarts lost runs is then retried even
     /// without <see cref="Retries"/>, for longer than the 10 minutes that PostgreSQL allows such a transaction.
     /// </param>
-    internal TimeSpan? RetryDelayAfter(int failures, bool isBlocked = false) =>
-        failures <= Retries ? ExponentialBackoff.GetDelay(RetryDelay, MaxTime, failures - 1)
-        : isBlocked && OnLostRun == LostRun.StartAgain && failures <= Retries + BlockedRetries ? BlockedRetryDelay
-        : null;
+    internal TimeSpan? RetryDelayAfter(int failures, bool isBlocked = false)
+    {
+        if (failures <= Retries)
+            return ExponentialBackoff.GetDelay(RetryDelay, MaxTime, failures - 1);
+
+        bool hasExtraRetries = isBlocked && OnLostRun == LostRun.StartAgain;
+        return hasExtraRetries && failures <= Retries + BlockedRetries ? BlockedRetryDelay : null;
+    }
 
     private static string Unknown<T>(string option, T value) where T : struct, Enum =>
         $"{option} is {value}, but must be {string.Join(", ", Enum.GetNames<T>()[..^1])} or {Enum.GetNames<T>()[^1]}.";

@@ -27,6 +27,12 @@ internal sealed class PartitionSourcePoller(
     private readonly List<Task> _calls = [];
     private volatile string? _problem;
 
+    /// <summary>The names in effect, or null until the current poll has applied its first result.</summary>
+    private HashSet<string>? _appliedNames;
+
+    /// <summary>The stored list as the previous round of the current poll loaded it.</summary>
+    private PartitionNameStore.StoredList? _previousStored;
+
     /// <summary>The maximum total size of the names in UTF-8.</summary>
     public long MaxBytes { get; init; } = long.MaxValue;
 
@@ -41,52 +47,90 @@ internal sealed class PartitionSourcePoller(
     public async Task PollAsync(TimeSpan interval, Action<IReadOnlySet<string>> apply, CancellationToken cancellationToken)
     {
         ExponentialBackoff retry = new(TimeSpan.FromSeconds(1), interval);
-        HashSet<string>? known = null;
-        PartitionNameStore.StoredList? seen = null;
+        _appliedNames = null;
+        _previousStored = null;
+
         while (!cancellationToken.IsCancellationRequested)
         {
             PartitionNameStore.StoredList? stored = await store.TryLoadAsync(cancellationToken);
             Task<SourceResult> read = ReadAsync(cancellationToken);
-            if (known is null && stored?.Names is { } earlier && await IsSlowAsync(read))
+
+            // A slow source must not keep a starting instance from running the stored names.
+            bool isStarting = _appliedNames is null;
+            if (isStarting && stored?.Names is { } storedNames && await IsSlowAsync(read))
             {
                 Report($"has not returned within {StartupWait.TotalSeconds} s. The previous names stay in effect.", null);
-                Apply(Select([.. earlier], earlier).Names);
+                ApplyIfChanged(SelectStored(storedNames), apply);
             }
+
             SourceResult result = await read;
             if (cancellationToken.IsCancellationRequested)
                 break;
-            HashSet<string>? names;
+
+            TimeSpan delay;
             if (result.Listed is { } listed)
             {
+                HashSet<string> names = AcceptListedNames(listed, stored);
+                ApplyIfChanged(names, apply);
+                if (stored is not null)
+                    await store.SaveAsync(stored, names, cancellationToken);
+
                 retry.Reset();
-                (names, string? problem) = Select(listed, stored?.Names ?? known ?? []);
-                Report(problem, null);
-                seen = stored;
+                delay = interval;
             }
             else
             {
-                // A list that has not changed since this instance read the source can be older than its own names.
-                bool isNewer = known is null || (seen is not null && seen.Revisions != stored?.Revisions);
-                names = isNewer && stored?.Names is { } last ? Select([.. last], last).Names : known;
-                string effect = names is null ? "No earlier names are available, so this instance runs nothing." : "The previous names stay in effect.";
-                Report($"{result.Problem} {effect}", result.Fault);
-                seen = stored ?? seen;
-            }
-            if (names is not null && known?.SetEquals(names) != true)
-                Apply(names);
-            if (result.Listed is not null && stored is not null)
-                await store.SaveAsync(stored, names!, cancellationToken);
-            await Task.Delay(result.Listed is null ? retry.NextDelayWithJitter() : interval, time, cancellationToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-        _problem = null;
+                if (ChooseFallbackNames(result, stored) is { } names)
+                    ApplyIfChanged(names, apply);
 
-        void Apply(HashSet<string> next)
-        {
-            int added = next.Count(one => known?.Contains(one) != true);
-            PartitionLog.SourceChanged(log, name, next.Count, added, (known?.Count ?? 0) + added - next.Count);
-            apply(known = next);
+                delay = retry.NextDelayWithJitter();
+            }
+
+            await Task.Delay(delay, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+
+        _problem = null;
+    }
+
+    /// <summary>Returns the usable names of a successful call, and reports any names that are left out.</summary>
+    private HashSet<string> AcceptListedNames(string?[] listed, PartitionNameStore.StoredList? stored)
+    {
+        HashSet<string> existing = stored?.Names ?? _appliedNames ?? [];
+        (HashSet<string> names, string? problem) = Select(listed, existing);
+
+        Report(problem, null);
+        _previousStored = stored;
+        return names;
+    }
+
+    /// <summary>Reports a failed call, and returns the newest known names, or null if there are none.</summary>
+    private HashSet<string>? ChooseFallbackNames(SourceResult failure, PartitionNameStore.StoredList? stored)
+    {
+        // A list that has not changed since this instance read the source can be older than its own names.
+        bool hasStoredChanged = _previousStored is not null && _previousStored.Revisions != stored?.Revisions;
+        bool prefersStored = _appliedNames is null || hasStoredChanged;
+        HashSet<string>? names = prefersStored && stored?.Names is { } storedNames ? SelectStored(storedNames) : _appliedNames;
+
+        string effect = names is null ? "No earlier names are available, so this instance runs nothing." : "The previous names stay in effect.";
+        Report($"{failure.Problem} {effect}", failure.Fault);
+        _previousStored = stored ?? _previousStored;
+        return names;
+    }
+
+    private HashSet<string> SelectStored(HashSet<string> storedNames) => Select([.. storedNames], storedNames).Names;
+
+    private void ApplyIfChanged(HashSet<string> names, Action<IReadOnlySet<string>> apply)
+    {
+        if (_appliedNames is not null && _appliedNames.SetEquals(names))
+            return;
+
+        HashSet<string> previous = _appliedNames ?? [];
+        int added = names.Count(one => !previous.Contains(one));
+        int removed = previous.Count + added - names.Count;
+        PartitionLog.SourceChanged(log, name, names.Count, added, removed);
+
+        _appliedNames = names;
+        apply(names);
     }
 
     private async Task<bool> IsSlowAsync(Task read)
@@ -100,11 +144,14 @@ internal sealed class PartitionSourcePoller(
     {
         if (cancellationToken.IsCancellationRequested)
             return new(null);
+
         _calls.RemoveAll(open => open.IsCompleted);
         if (_calls.Count >= MaxOpenCalls)
             return new(null, $"has not returned from {MaxOpenCalls} canceled calls. It is called again when one of them ends.");
+
         using IDisposable? tracked = Platform?.BeginWork($"The partition source of \"{name}\"");
         CancellationTokenSource abandon = new();
+
         // A source that blocks its thread must not block the timeout.
         Task<string?[]> call = Task.Run(() => source.ReadAsync(scopes, abandon.Token), CancellationToken.None);
         await ((Task)call).WaitAsync(CallTimeout, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -114,6 +161,7 @@ internal sealed class PartitionSourcePoller(
             _calls.Add(AbandonAsync(call, abandon));
             return new(null, $"did not return within {CallTimeout.TotalSeconds} s.");
         }
+
         abandon.Dispose();
         try
         {
@@ -136,35 +184,56 @@ internal sealed class PartitionSourcePoller(
     /// <summary>Leaves out invalid names and new names past a limit, so that they cannot stop existing work.</summary>
     private (HashSet<string> Names, string? Problem) Select(string?[] listed, HashSet<string> existing)
     {
+        (HashSet<string> names, string? invalid) = SelectValid(listed);
+
+        // The ordinal order makes all instances reject the same names.
+        string[] ordered = [.. names.OrderByDescending(existing.Contains).ThenBy(one => one, StringComparer.Ordinal)];
+        int accepted = 0;
+        long bytes = 0;
+        for (; accepted < ordered.Length && accepted < maxNames; accepted++)
+        {
+            bytes += Encoding.UTF8.GetByteCount(ordered[accepted]);
+            if (bytes > MaxBytes)
+                break;
+        }
+
+        string[] rejected = ordered[accepted..];
+        if (rejected.Length == 0)
+            return (names, invalid);
+
+        names.ExceptWith(rejected);
+        string limit = bytes > MaxBytes ? $"{MaxBytes} bytes of" : $"{maxNames}";
+        string problem = $"returned more than the maximum of {limit} names. "
+            + $"New names that do not run: {rejected.Length}. The first is \"{Shorten(rejected[0])}\".";
+        return (names, invalid is null ? problem : $"{problem} It also {invalid}");
+    }
+
+    /// <summary>Leaves out invalid and repeated names, and describes the first of them.</summary>
+    private (HashSet<string> Names, string? Problem) SelectValid(string?[] listed)
+    {
         HashSet<string> names = new(listed.Length, StringComparer.Ordinal);
         string? first = null;
         foreach (string? one in listed)
         {
-            string? problem = one is null ? "The name is null." : findNameProblem(one) ?? (names.Add(one) ? null : "The name is listed more than once.");
+            string? problem = one is null ? "The name is null." : findNameProblem(one);
+            if (problem is null && !names.Add(one!))
+                problem = "The name is listed more than once.";
             if (problem is not null)
                 first ??= $"The first is \"{Shorten(one)}\": {problem}";
         }
-        string? invalid = first is null
-            ? null
-            : $"returned invalid or repeated names, which are ignored ({listed.Length - names.Count} of {listed.Length}). {first}";
-        // The ordinal order makes all instances reject the same names.
-        long bytes = 0;
-        string[] rejected =
-        [
-            .. names.OrderByDescending(existing.Contains).ThenBy(one => one, StringComparer.Ordinal)
-                .SkipWhile((one, index) => index < maxNames && (bytes += Encoding.UTF8.GetByteCount(one)) <= MaxBytes),
-        ];
-        if (rejected.Length == 0)
-            return (names, invalid);
-        names.ExceptWith(rejected);
-        return (names, $"returned more than the maximum of {(bytes > MaxBytes ? $"{MaxBytes} bytes of" : $"{maxNames}")} names. "
-            + $"New names that do not run: {rejected.Length}. The first is \"{Shorten(rejected[0])}\".{(invalid is null ? "" : $" It also {invalid}")}");
+
+        if (first is null)
+            return (names, null);
+
+        return (names, $"returned invalid or repeated names, which are ignored ({listed.Length - names.Count} of {listed.Length}). {first}");
     }
 
     private void Report(string? problem, Exception? fault)
     {
         string? previous = _problem;
-        string? current = _problem = problem is null ? null : $"The partition source {source.Name} {problem}";
+        string? current = problem is null ? null : $"The partition source {source.Name} {problem}";
+        _problem = current;
+
         // A lasting problem logs one warning, not one per call.
         if (current is not null)
             PartitionLog.SourceFailed(log, current == previous ? LogLevel.Debug : LogLevel.Warning, fault, name, current);

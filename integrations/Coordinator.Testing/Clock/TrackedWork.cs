@@ -38,13 +38,21 @@ internal sealed class TrackedWork(ApplicationWorkTracker tracker, string descrip
 
     public string Description => description;
 
-    public bool CanBeBusy => !_hasEnded && (isFinite || _httpRequests > 0 || _mightReadBody || _awaitsResponse || _commands.Count > 0);
+    public bool CanBeBusy => !_hasEnded && (isFinite || HasHttpWork || HasDatabaseWork);
+
+    private bool HasHttpWork => _httpRequests > 0 || _mightReadBody;
+
+    private bool HasDatabaseWork => _awaitsResponse || _commands.Count > 0;
 
     private bool AwaitsDatabase => _awaitsResponse || (_commands.Count > 0 && (_betweenRows is null || !_waits.Contains(_betweenRows)));
 
     /// <summary>Returns whether the work is expected to continue without simulated time.</summary>
-    public bool IsBusy(bool awaitsEnd) =>
-        (_httpRequests > 0 || AwaitsDatabase || MightReadBody() || (awaitsEnd && isFinite && _waits.Count == 0)) && !isPaused();
+    public bool IsBusy(bool awaitsEnd)
+    {
+        bool awaitsIo = _httpRequests > 0 || AwaitsDatabase || MightReadBody();
+        bool runsToEnd = awaitsEnd && isFinite && _waits.Count == 0;
+        return (awaitsIo || runsToEnd) && !isPaused();
+    }
 
     /// <summary>Records that the work awaits simulated time or the cluster, until the result is disposed.</summary>
     public IDisposable BeginWait()

@@ -30,8 +30,13 @@ internal sealed class TestSilo(SimulatedRaftGroup group, int number, InMemoryPee
 
     public static string NameOf(int number) => $"silo-{number}";
 
-    public bool Reaches(TestSilo other) =>
-        Machine is not null && other.Machine is not null && (other == this || (!IsCutOff && !other.IsCutOff));
+    public bool Reaches(TestSilo other)
+    {
+        if (Machine is null || other.Machine is null)
+            return false;
+
+        return other == this || (!IsCutOff && !other.IsCutOff);
+    }
 
     public void Start()
     {

@@ -98,7 +98,13 @@ public static class ConnectionStringReader
             // "host:port" as a host, and allow "me@db" as a user name because some platforms use that form.
             bool hasColon = value?.Contains(':', StringComparison.Ordinal) == true;
             bool hasAt = value?.Contains('@', StringComparison.Ordinal) == true;
-            if (name == "Host" ? hasAt && !isFolder : hasColon && (hasAt || (name == "Username" && settings.Password is null)))
+            bool hasPassword = name switch
+            {
+                "Host" => hasAt && !isFolder,
+                "Username" when settings.Password is null => hasColon,
+                _ => hasColon && hasAt,
+            };
+            if (hasPassword)
             {
                 throw Rejected($"the {name} value appears to contain a password. Specify the password separately as Password='…'.");
             }

@@ -26,13 +26,16 @@ internal static class DataSourceFactory
         NpgsqlConnectionStringBuilder settings = ConnectionStringReader.Read(options.ConnectionString);
         if (string.IsNullOrWhiteSpace(settings.Host))
             throw new DatabaseRefusedException("The connection string does not specify a Host.");
+
         if (options.Login is null && settings.Host.Contains(',', StringComparison.Ordinal))
         {
             throw new DatabaseRefusedException(
                 $"The connection string specifies several hosts ({settings.Host}), but the data must be stored on a single PostgreSQL server.");
         }
+
         if (RemoveMultiplexing(settings) && options.Login is null)
             throw new DatabaseRefusedException("Multiplexing is not supported. Remove it from the connection string.");
+
         return settings.ConnectionString;
     }
 
@@ -45,17 +48,33 @@ internal static class DataSourceFactory
         NpgsqlDataSourceBuilder builder = new(connectionString);
         NpgsqlConnectionStringBuilder settings = builder.ConnectionStringBuilder;
         if (host is not null)
-            (settings.Host, settings.TargetSessionAttributes) = (host, null);
+        {
+            settings.Host = host;
+            settings.TargetSessionAttributes = null;
+        }
+
         profile.ApplyTo(settings, isFromApplication: login is not null);
         RemoveMultiplexing(settings);
+
         // Keep no state in a session and reset none, because a connection pooler can share the session.
-        (settings.MaxAutoPrepare, settings.NoResetOnClose, settings.Enlist, settings.CancellationTimeout) = (0, true, false, -1);
-        if (settings.Host?.Split(',', StringSplitOptions.TrimEntries).Any(IsUnixSocket) == false)
-            (settings.TcpKeepAlive, settings.TcpKeepAliveTime, settings.TcpKeepAliveInterval) = (true, KeepAliveIdleSeconds, KeepAliveIntervalSeconds);
+        settings.MaxAutoPrepare = 0;
+        settings.NoResetOnClose = true;
+        settings.Enlist = false;
+        settings.CancellationTimeout = -1;
+
+        bool usesOnlyTcp = settings.Host?.Split(',', StringSplitOptions.TrimEntries).Any(IsUnixSocket) == false;
+        if (usesOnlyTcp)
+        {
+            settings.TcpKeepAlive = true;
+            settings.TcpKeepAliveTime = KeepAliveIdleSeconds;
+            settings.TcpKeepAliveInterval = KeepAliveIntervalSeconds;
+        }
+
         // Only built-in types are used, and loading the others costs PostgreSQL as much as opening the connection.
         builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
         if (!AppContext.TryGetSwitch(TracingSwitch, out bool isTraced) || !isTraced)
             builder.ConfigureTracing(tracing => tracing.ConfigureCommandFilter(_ => false).ConfigureBatchFilter(_ => false).EnablePhysicalOpenTracing(false));
+
         login?.ApplyTo(builder);
         configure(builder);
         return builder.Build();

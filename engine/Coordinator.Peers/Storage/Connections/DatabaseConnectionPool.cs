@@ -54,7 +54,11 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
         _reconnection = new DatabaseReconnectBackoff(
             options.ReconnectDelayMin, options.ReconnectDelayMax, options.IsCompact ? DedicatedThreadTimeProvider.For(time) : time);
         if (options.IsCompact)
-            (_commands, _background) = (new PeerThreads("Coordinator database", maxThreads: 1), SingleThreadContext.Start("Coordinator storage"));
+        {
+            _commands = new PeerThreads("Coordinator database", maxThreads: 1);
+            _background = SingleThreadContext.Start("Coordinator storage");
+        }
+
         _time = time;
         _allowFsyncOff = options.AllowFsyncOff;
         _showsPresence = options.ShowsPresence;
@@ -130,6 +134,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     {
         if (failure is not TimeoutException)
             return;
+
         _source.Reconnect();
         Interlocked.Exchange(ref _onlyShared, null)?.Dispose();
     }
@@ -142,6 +147,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     {
         if (idle.State == ConnectionState.Open && !_source.IsOutdated(idle) && !NpgsqlSocketAccessor.HasEnded(idle))
             return false;
+
         _source.Reconnect();
         return true;
     }
@@ -202,6 +208,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
         // A caller on a starved thread pool must not hold the only connection, so the whole turn runs on the thread.
         if (_commands is not null)
             return await _commands.RunAsync(() => work().GetAwaiter().GetResult(), cancellationToken).InCallerContext().WaitAsync(cancellationToken);
+
         await turns.WaitAsync(cancellationToken);
         try
         {
@@ -217,6 +224,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     {
         if (_commands is not null)
             Volatile.Write(ref _onlyShared, NpgsqlSocketAccessor.Of(connection));
+
         try
         {
             return await CommandTimeoutWatchdog.RunAsync(connection, () => command(connection), timeout, _time, cancelled);
@@ -254,6 +262,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
             _reconnection.Failed();
             if (e is DatabaseRefusedException)
                 _rejection = new Rejection(e.Message, _time.GetTimestamp());
+
             throw;
         }
     }
@@ -341,6 +350,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
         IsLocal = NpgsqlSocketAccessor.IsLocal(connection);
         if (_showsPresence)
             await ServerPresenceLock.AcquireAsync(connection);
+
         PostgresDurabilitySettings settings = await PostgresDurabilitySettings.ReadAsync(connection);
         if (settings.Rejections(_allowFsyncOff) is { Count: > 0 } rejections)
         {

@@ -31,6 +31,7 @@ internal sealed class NpgsqlCancelRequestSuppressor(Func<bool> isEnabled, Action
             return;
         if (exception is null && state is IEnumerable<KeyValuePair<string, object?>> values && values.Any(value => value.Value is EndPoint))
             throw new IOException("Coordinator sends no cancel requests.");
+
         missed();
     }
 

@@ -89,6 +89,7 @@ internal static class PostgresSessionConfigurator
 
         if (sql is not null)
             batch.BatchCommands.Add(new NpgsqlBatchCommand(sql));
+
         return batch;
     }
 

@@ -27,6 +27,7 @@ internal static class CommandTimeoutWatchdog
     {
         if (connection.IsBlocking())
             return Run(connection, () => command().GetAwaiter().GetResult(), timeout, time, cancellationToken);
+
         Socket socket = NpgsqlSocketAccessor.Of(connection);
         Task<T> running = command();
         await ((Task)running.WaitAsync(timeout, PauseTolerantTimeProvider.For(time), cancellationToken))
@@ -75,8 +76,10 @@ internal static class CommandTimeoutWatchdog
                 throw Aborted();
             if (e is InvalidOperationException invalid && IsLost(connection, invalid))
                 throw Lost(invalid);
+
             throw;
         }
+
         return Take() is null ? throw Aborted() : result;
     }
 

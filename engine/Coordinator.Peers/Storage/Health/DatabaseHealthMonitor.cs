@@ -86,10 +86,12 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
                 bool isInOrder = _health is { Available: true, Refusals.Count: 0 } && !_connections.Outage.IsBlocked;
                 if (isInOrder)
                     _passed();
+
                 TimeSpan faultInterval = _health.Refusals.Count > 0 ? RejectedInterval : FaultInterval;
                 timer.Period = !isInOrder && faultInterval < _options.CheckInterval ? faultInterval : _options.CheckInterval;
                 if (tick.IsCompleted)
                     tick = TickAsync();
+
                 await SingleThreadTaskCombinators.WhenAny(tick, _requestedAt.Task);
             }
         }
@@ -122,6 +124,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
         catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
             _connections.Outage.Begin(_log, e);
+
             // Keep the problems of the last check until a successful check clears them.
             return _health with { Available = false };
         }
@@ -212,6 +215,7 @@ internal sealed class DatabaseHealthMonitor : IAsyncDisposable
     private void Apply(DatabaseHealth found)
     {
         DatabaseHealth before = _health;
+
         // Update the connection pool before publishing the health status. When a caller sees the new status, the pool
         // then already accepts or rejects writes accordingly.
         _connections.Rejections = found.Refusals;

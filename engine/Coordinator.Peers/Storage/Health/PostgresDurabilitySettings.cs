@@ -37,6 +37,7 @@ internal sealed record PostgresDurabilitySettings(string Fsync, string FullPageW
         // Npgsql's own timeout needs the thread pool.
         if (connection.IsBlocking())
             return CommandTimeoutWatchdog.Run(connection, () => Read(connection), TimeSpan.FromSeconds(TimeoutSeconds), TimeProvider.System);
+
         await using var command = new NpgsqlCommand(Sql, connection) { CommandTimeout = TimeoutSeconds };
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         await reader.ReadAsync();

@@ -29,6 +29,7 @@ internal sealed class ReadOnlyDatabaseDetector(DatabaseConnectionPool connection
     {
         if (connections.Time.GetElapsedTime(_passedAt) < connections.CheckInterval / RunsPerHealthCheck)
             return;
+
         connections.RequireWritable(CommandTimeoutWatchdog.Run(connection, () => PostgresDurabilitySettings.Read(connection), timeout, connections.Time));
         _passedAt = connections.Time.GetTimestamp();
     }

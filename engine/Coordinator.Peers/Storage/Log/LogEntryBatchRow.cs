@@ -49,8 +49,10 @@ internal readonly record struct LogEntryBatchRow(long FirstIndex, long LastIndex
             BinaryPrimitives.WriteInt64BigEndian(bytes, entries[from].Index);
             for (int i = from, at = sizeof(long); i < to; i++)
                 at += Write(bytes.AsSpan(at), write.Key, entries[i]);
+
             batches.Add(new LogEntryBatchRow(entries[from].Index, entries[to - 1].Index, bytes));
         }
+
         return batches;
     }
 
@@ -63,12 +65,14 @@ internal readonly record struct LogEntryBatchRow(long FirstIndex, long LastIndex
         long index = Bytes.Length >= sizeof(long) ? BinaryPrimitives.ReadInt64BigEndian(Bytes) : long.MaxValue;
         if (index > FirstIndex || FirstIndex > LastIndex)
             throw Damaged(key, FirstIndex);
+
         for (int at = sizeof(long); index <= LastIndex; index++)
         {
             ReadOnlySpan<byte> rest = Bytes.AsSpan(at);
             int length = rest.Length >= DataAt ? BinaryPrimitives.ReadInt32BigEndian(rest[LengthAt..]) : -1;
             if (length < 0 || length > rest.Length - DataAt)
                 throw Damaged(key, Math.Max(index, FirstIndex));
+
             var entry = new Entry(
                 new Term(BinaryPrimitives.ReadInt64BigEndian(rest)), index, (EntryType)rest[TypeAt], Bytes.AsMemory(at + DataAt, length),
                 BinaryPrimitives.ReadInt64BigEndian(rest[StampAt..]));

@@ -173,6 +173,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
             var statement = new MultiPeerWriteStatement(connection, connections, hasBatches);
             if (connection.IsDirect())
                 await CommandTimeoutWatchdog.RunAsync(connection, statement.PrepareCommandAsync, connections.WriteTimeout, connections.Time);
+
             NpgsqlBlockingIoExtensions.Begin(connection);
             return statement;
         }
@@ -189,9 +190,13 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     /// that peer. An outdated statement would fail to delete those rows when it replaces log entries. If this method
     /// throws, nothing was written.
     /// </summary>
-    public bool IsOutdated(IReadOnlyList<PeerWrite> writes, DatabaseConnectionPool connections) =>
-        !_hasBatches && !writes.All(_logRanges.Knows)
-        && CommandTimeoutWatchdog.Run(_connection, () => LogTableSelector.HasBatches(_connection), connections.WriteTimeout, connections.Time);
+    public bool IsOutdated(IReadOnlyList<PeerWrite> writes, DatabaseConnectionPool connections)
+    {
+        if (_hasBatches || writes.All(_logRanges.Knows))
+            return false;
+
+        return CommandTimeoutWatchdog.Run(_connection, () => LogTableSelector.HasBatches(_connection), connections.WriteTimeout, connections.Time);
+    }
 
     /// <summary>
     /// Executes the writes and returns their outcomes in order. After any exception, the writes may have committed or
@@ -204,7 +209,10 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     {
         _unconfirmedCommits.Clear();
         WriteOutcome[] outcomes = CommandTimeoutWatchdog.Run(_connection, () => Send(writes), timeout, time);
-        return _unconfirmedCommits.Last is { } warning ? throw new UnconfirmedException(warning) : outcomes;
+        if (_unconfirmedCommits.Last is { } warning)
+            throw new UnconfirmedException(warning);
+
+        return outcomes;
     }
 
     public void Dispose()
@@ -224,20 +232,33 @@ internal sealed class MultiPeerWriteStatement : IDisposable
     private WriteOutcome[] Send(IReadOnlyList<PeerWrite> writes)
     {
         PeerRowGenerations.AdvanceIfDue(_connection, writes);
-        WriteOutcome[] outcomes;
-        if (writes.Count <= FastLogAppendStatements.MaxPeers
-            && writes.Select(_logRanges.AfterAppend).OfType<long>().ToArray() is { } lastIndexes && lastIndexes.Length == writes.Count)
-        {
-            outcomes = [.. _appends.Execute(writes, lastIndexes).Select(OutcomeOf)];
-        }
-        else
-        {
-            Bind(writes);
-            outcomes = ReadOutcomes(writes.Count);
-        }
+        WriteOutcome[] outcomes = TryAppend(writes) ?? ExecuteGeneralStatement(writes);
+
         for (int i = 0; i < outcomes.Length; i++)
             _logRanges.Ended(writes[i], outcomes[i]);
+
         return outcomes;
+    }
+
+    /// <summary>Executes the cheaper statement for a few writes that only append to their logs.</summary>
+    /// <returns>The outcomes, or null if the writes need the general statement and nothing was sent.</returns>
+    private WriteOutcome[]? TryAppend(IReadOnlyList<PeerWrite> writes)
+    {
+        if (writes.Count > FastLogAppendStatements.MaxPeers)
+            return null;
+
+        long[] lastIndexes = writes.Select(_logRanges.AfterAppend).OfType<long>().ToArray();
+        bool areAllAppends = lastIndexes.Length == writes.Count;
+        if (!areAllAppends)
+            return null;
+
+        return [.. _appends.Execute(writes, lastIndexes).Select(OutcomeOf)];
+    }
+
+    private WriteOutcome[] ExecuteGeneralStatement(IReadOnlyList<PeerWrite> writes)
+    {
+        Bind(writes);
+        return ReadOutcomes(writes.Count);
     }
 
     // PostgreSQL commits only when it reads the protocol's Sync message, after it has already sent the result rows. The

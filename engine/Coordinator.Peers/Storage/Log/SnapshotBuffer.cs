@@ -23,9 +23,14 @@ internal sealed class SnapshotBuffer
     public void Append(ReadOnlySpan<byte> chunk)
     {
         if (_share is not null && !_share.TryAppend(Data, _position, chunk))
-            (Data, _share) = ([.. Data], null);
+        {
+            Data = [.. Data];
+            _share = null;
+        }
+
         if (_share is null)
             chunk.CopyTo(Data.AsSpan(_position));
+
         _position += chunk.Length;
     }
 
@@ -40,12 +45,14 @@ internal sealed class SnapshotBuffer
             {
                 if (!_byGroup.TryGetValue(group, out var loaded))
                     _byGroup[group] = loaded = [];
+
                 loaded.RemoveAll(one => !one.Data.TryGetTarget(out _));
                 foreach (var one in loaded)
                 {
                     if (one.Index == index && one.Data.TryGetTarget(out byte[]? shared) && shared.Length == bytes)
                         return new SnapshotBuffer(shared, one.Share);
                 }
+
                 byte[] data = new byte[bytes];
                 loaded.Add((index, new WeakReference<byte[]>(data), new Share()));
                 return new SnapshotBuffer(data, loaded[^1].Share);
@@ -66,6 +73,7 @@ internal sealed class SnapshotBuffer
             {
                 if (position < _written)
                     return position + chunk.Length <= _written && chunk.SequenceEqual(target);
+
                 chunk.CopyTo(target);
                 _written += chunk.Length;
                 return true;

@@ -134,6 +134,7 @@ internal static class SnapshotChunkStore
             ReadOnlySpan<byte> row = bytes.AsSpan(0, length);
             if (chunk == 0 && SnapshotChunkCodec.IsCompressed(row))
                 decoded = new byte[SnapshotPointer.ChunkBytes];
+
             // Both sizes come from a verified row, so it is safe to allocate.
             buffer ??= Buffers.Open(key.Group, pointer.Index, decoded is null ? pointer.Bytes : SnapshotChunkCodec.MaxBytesOf(pointer.Chunks));
             read += length;
@@ -143,10 +144,10 @@ internal static class SnapshotChunkStore
                 buffer.Append(SnapshotChunkCodec.Decode(row, decoded) is { IsEmpty: false } data ? data : throw Damaged(key, pointer, chunk, "invalid data"));
         }
 
-        return next == pointer.Chunks && read == pointer.Bytes
-            ? buffer?.Appended ?? default
-            : throw Damaged(
-                key, pointer, next, $"found {next} chunks with {read} bytes, expected {pointer.Chunks} chunks with {pointer.Bytes} bytes");
+        if (next != pointer.Chunks || read != pointer.Bytes)
+            throw Damaged(key, pointer, next, $"found {next} chunks with {read} bytes, expected {pointer.Chunks} chunks with {pointer.Bytes} bytes");
+
+        return buffer?.Appended ?? default;
     }
 
     private static CorruptRowException Damaged(PeerKey key, SnapshotPointer pointer, int chunk, string what) =>

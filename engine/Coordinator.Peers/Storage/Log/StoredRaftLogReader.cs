@@ -44,6 +44,7 @@ internal static class StoredRaftLogReader
     {
         if (!await LogTableSelector.HasBatchesAsync(connection))
             return;
+
         await using var command = new NpgsqlCommand(
             """
             SELECT first_index, last_index, data, entries FROM coordinator.log_batch
@@ -55,10 +56,12 @@ internal static class StoredRaftLogReader
         while (await reader.ReadAsync())
         {
             LogEntryBatchRow batch = new(reader.GetInt64(0), reader.GetInt64(1), reader.GetFieldValue<byte[]>(2));
+
             // Check the index range against the entry count. A batch can still contain replaced entries with valid
             // checksums, so the checksums alone would not reveal a corrupt range.
             if (batch.LastIndex - batch.FirstIndex + 1 != reader.GetInt32(3))
                 throw new CorruptRowException($"table log_batch, peer {key}, index {batch.FirstIndex}: index range does not match the entry count");
+
             foreach ((Entry entry, int checksum) in batch.Unpack(key))
             {
                 if (entry.Index > after)
@@ -75,7 +78,8 @@ internal static class StoredRaftLogReader
     {
         for (int s = 0, b = 0; s < single.Count || b < batched.Count;)
         {
-            Entry entry = b == batched.Count || (s < single.Count && single[s].Index < batched[b].Index) ? single[s++] : batched[b++];
+            bool isSingleNext = b == batched.Count || (s < single.Count && single[s].Index < batched[b].Index);
+            Entry entry = isSingleNext ? single[s++] : batched[b++];
             if (entries.Count > 0 && entry.Index <= entries[^1].Index)
             {
                 // There is no way to determine which of the duplicates is valid, so drop both.
@@ -85,6 +89,7 @@ internal static class StoredRaftLogReader
 
             if (entries.Count > 0 && entry.Index != entries[^1].Index + 1)
                 throw Damaged(row.Key, entries[^1].Index + 1, "missing");
+
             entries.Add(entry);
         }
 
@@ -100,13 +105,16 @@ internal static class StoredRaftLogReader
     {
         if (entry.Data.Length < LargeEntryBytes)
             return entry;
+
         ulong hash = (ulong)entry.Index + (uint)HashCode.Combine(group);
         lock (LargeRows)
         {
             if (LargeRows.Find(hash) is { } other && other.AsSpan().EndsWith(entry.Data.Span))
                 return entry with { Data = other.AsMemory(other.Length - entry.Data.Length) };
+
             if (MemoryMarshal.TryGetArray(entry.Data, out ArraySegment<byte> row))
                 LargeRows.Set(hash, row.Array!);
+
             return entry;
         }
     }

@@ -19,6 +19,7 @@ internal static class ClusterIdFile
     {
         if (marker.Folder is not { } folder || Read(folder) == clusterId)
             return;
+
         Directory.CreateDirectory(folder);
         string next = Path.Combine(folder, $"{FileName}.{Guid.NewGuid():N}");
         File.WriteAllText(next, clusterId.ToString());

@@ -26,6 +26,7 @@ internal static class DataLossRecoveryStore
         (NewPeer Peer, EncodedSnapshot Snapshot)[] encoded = EncodedSnapshot.OfPeers(renewed);
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
         await TableLockDeadlockGuard.ShareAllAsync(connection);
+
         // The order prevents a deadlock between two servers that recover the same group.
         foreach ((NewPeer peer, EncodedSnapshot snapshot) in encoded.OrderBy(pair => pair.Peer.Key.Peer))
         {
@@ -33,6 +34,7 @@ internal static class DataLossRecoveryStore
             if (!await ReplacePeerAsync(connection, former, peer, snapshot, isOwned: peer.Key == activated))
                 return false;
         }
+
         await transaction.CommitAsync();
         return true;
     }
@@ -64,14 +66,17 @@ internal static class DataLossRecoveryStore
             if (await replace.ExecuteNonQueryAsync() == 0)
                 return false;
         }
+
         foreach (string table in await LogTableSelector.ReadNamesAsync(connection))
         {
             await using NpgsqlCommand clear = new($"DELETE FROM coordinator.{table} WHERE group_id = $1 AND peer_id = $2", connection);
             clear.Parameters.With(key.Group).With(key.Peer.Value);
             await clear.ExecuteNonQueryAsync();
         }
+
         for (int chunk = 0; chunk < pointer.Chunks; chunk++)
             await SnapshotChunkStore.WriteAsync(connection, key, pointer.Epoch, pointer.Id, chunk, snapshot.Rows[chunk]);
+
         return true;
     }
 }

@@ -34,8 +34,11 @@ internal static class LogIndexJump
     {
         long index = now.ToUnixTimeMilliseconds() * 1000;
         bool isNew = loaded.Entries.Count == 0 && loaded.HardState.Vote.IsNone && index - loaded.Snapshot.Pointer.Index < NewStateUs;
-        if (isNew || index > MaxIndex || ReplayIfAlone(loaded) is not { FeatureLevel: >= FeatureLevels.IndexJumps } state || index <= state.AppliedIndex)
+        if (isNew || index > MaxIndex)
             return null;
+        if (ReplayIfAlone(loaded) is not { FeatureLevel: >= FeatureLevels.IndexJumps } state || index <= state.AppliedIndex)
+            return null;
+
         state.SkipTo(index, GracePeriod.CoveringLog(loaded.Entries));
         ReadOnlyMemory<byte> data = state.Freeze().Serialize();
         SnapshotPointer pointer = new(loaded.Epoch, SnapshotId, index, state.AppliedTerm, SnapshotPointer.ChunksOf(data.Length), data.Length);
@@ -63,6 +66,7 @@ internal static class LogIndexJump
         bool isStored = true;
         for (int i = 0; isStored && i < pointer.Chunks; i++)
             isStored = await database.WriteSnapshotChunkAsync(loaded.Key, pointer.Epoch, pointer.Id, i, snapshot.Rows[i], cancellationToken);
+
         PeerWrite write = new()
         {
             Key = jumped.Key,
@@ -76,8 +80,10 @@ internal static class LogIndexJump
         {
             if ((await database.ReadEpochAsync(loaded.Key))?.EpochOf(loaded.Key) > loaded.Epoch)
                 throw new GroupStartException($"Store {loaded.Key} was taken over by another instance.");
+
             throw new IOException("The database did not confirm the new log index.");
         }
+
         await database.DeleteSnapshotsExceptAsync(loaded.Key, pointer, cancellationToken);
         return jumped with { Snapshot = new StoredSnapshot(pointer, data) };
     }
@@ -87,6 +93,7 @@ internal static class LogIndexJump
         // Every stored entry of a single peer is committed, unless the peer's membership is still changing.
         if (loaded.Entries.Any(entry => entry.Type != EntryType.Normal && entry.Index > loaded.HardState.Commit))
             return null;
+
         try
         {
             CoordinationState state = RaftLogReplayer.ReplayAll(loaded);

@@ -18,11 +18,17 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
     public RecoveryMarkerStore Recoveries { get; } = new(database, options, log);
 
     /// <summary>Classifies the difference between a recorded identity and the current one.</summary>
-    public static StorageChange ChangeBetween(DatabaseMoment recorded, DatabaseMoment now) =>
-        recorded.Origin != 0 && recorded.Origin != now.Origin ? StorageChange.Copy
-        : recorded.System != now.System || (recorded.Timeline == 0) != (now.Timeline == 0) ? StorageChange.Server
-        : recorded.Timeline != now.Timeline ? StorageChange.Timeline
-        : StorageChange.None;
+    public static StorageChange ChangeBetween(DatabaseMoment recorded, DatabaseMoment now)
+    {
+        if (recorded.Origin != 0 && recorded.Origin != now.Origin)
+            return StorageChange.Copy;
+
+        bool isOnlyOneTimelineKnown = (recorded.Timeline == 0) != (now.Timeline == 0);
+        if (recorded.System != now.System || isOnlyOneTimelineKnown)
+            return StorageChange.Server;
+
+        return recorded.Timeline != now.Timeline ? StorageChange.Timeline : StorageChange.None;
+    }
 
     /// <summary>Reads a durability marker. A corrupt marker counts as missing.</summary>
     /// <exception cref="InaccessibleMarkerException">A required file cannot be read.</exception>
@@ -59,11 +65,21 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
             IsShared = options.IsShared,
             IsApplication = options.Renews,
             Change = hasRows ? findings.ChangeOfAllRows : ChangeBetween(findings.Identity, now),
-            Rollback = predatesRecovery ? RecoveryUndone
-                : known?.Verdict ?? (known is null || stored.Covers(known.Mark) ? null : StorageWitness.Against(stored, known.Mark)),
+            Rollback = predatesRecovery ? RecoveryUndone : FindRollback(known, stored),
             // Rows also show that later activations never took part in the group.
             HasCurrentMarker = localEpoch >= (hasRows ? known!.Mark.Epoch : stored.Epoch),
         };
+    }
+
+    /// <summary>Returns why the marker proves that the peer's row was rolled back, or null.</summary>
+    private static string? FindRollback(StorageWitness? marker, StorageMark stored)
+    {
+        if (marker is null)
+            return null;
+        if (marker.Verdict is { } recorded)
+            return recorded;
+
+        return stored.Covers(marker.Mark) ? null : StorageWitness.Against(stored, marker.Mark);
     }
 
     /// <summary>Reads <see cref="PeerEvidence.IsMajorityUnverified"/>.</summary>

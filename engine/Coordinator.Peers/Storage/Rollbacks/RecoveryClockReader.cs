@@ -32,6 +32,7 @@ internal static class RecoveryClockReader
     public static async Task<ReportClocks> ReadAsync(NpgsqlConnection connection, long recoveryIndex)
     {
         await using NpgsqlCommand isManaged = new(IsManagedSql, connection);
+
         // An address proves nothing, because the containers of one machine have different addresses but one clock.
         bool isOtherMachine = await isManaged.ExecuteScalarAsync() is true
             || (!NpgsqlSocketAccessor.IsLocal(connection) && await HasOtherClockAsync(connection, TimeProvider.System));
@@ -57,6 +58,7 @@ internal static class RecoveryClockReader
             if (ClockOffset.AtLeast(time.GetUtcNow(), await connection.ReadClockAsync(), time.GetUtcNow()) != TimeSpan.Zero)
                 outside++;
         }
+
         return outside == 2;
     }
 

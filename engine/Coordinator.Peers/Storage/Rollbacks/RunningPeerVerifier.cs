@@ -40,6 +40,7 @@ internal sealed class RunningPeerVerifier(
     {
         if (_recorded is not { } recorded)
             return record;
+
         bool keepsIdentity = recorded.Mark.Epoch == record.Mark.Epoch || failovers?.Covers(record.Moment) == false;
         return keepsIdentity ? record with { Moment = recorded.Moment } : record;
     }
@@ -50,10 +51,15 @@ internal sealed class RunningPeerVerifier(
     {
         if (_recorded is not { } recorded)
             return false;
+
         _recorded = null;
-        DatabaseMoment? identity;
-        while ((identity = await ReadIdentityAsync(cancellationToken)) is null)
+        DatabaseMoment? identity = await ReadIdentityAsync(cancellationToken);
+        while (identity is null)
+        {
             await SingleThreadTaskCombinators.Delay(RetryDelay, time, cancellationToken);
+            identity = await ReadIdentityAsync(cancellationToken);
+        }
+
         return PeerEvidenceReader.ChangeBetween(recorded.Moment, identity.Value) == StorageChange.Timeline;
     }
 
@@ -63,6 +69,7 @@ internal sealed class RunningPeerVerifier(
     {
         if (marker is null || _recorded is not { } recorded || database.Outage.Description is not null)
             return null;
+
         using CancellationTokenSource timeout = new(ReadTimeout, SingleThreadTimeProvider.For(time));
         try
         {
@@ -76,6 +83,7 @@ internal sealed class RunningPeerVerifier(
         {
             if (_hasChanged)
                 DurabilityMarkerLogMessages.IdentityNotRecorded(log, key.ToString(), e.Message);
+
             return null;
         }
     }
@@ -89,6 +97,7 @@ internal sealed class RunningPeerVerifier(
         DatabasePositions found = await database.ReadPositionsAsync(key.Group, cancellationToken);
         if (!found.Peers.TryGetValue(key, out StorageMark stored))
             return null;
+
         // A recovery raises the epoch. The peer's own reactivation does too, and then records the identity itself.
         if (stored.Epoch > own.Epoch)
             return stored.StorageId == own.StorageId ? null : new PeerLoopInput.Replaced(stored.Epoch);
@@ -96,6 +105,7 @@ internal sealed class RunningPeerVerifier(
             return new PeerLoopInput.RolledBack(StorageWitness.Against(stored, own));
         if (!await IsCheckedByOtherHostsAsync(found.Moment, cancellationToken))
             return null;
+
         StorageWitness verified = recorded with { Moment = found.Moment };
         await marker!.WriteAsync(verified, cancellationToken);
         _recorded = verified;

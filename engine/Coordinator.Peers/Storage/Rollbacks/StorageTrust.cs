@@ -31,8 +31,11 @@ internal sealed class StorageTrust
     {
         lock (_gate)
         {
-            return _peers.TryGetValue((loaded.Key, loaded.StorageId), out TrustedPeer? found) && loaded.Moment.HasIdentityOf(found.Moment)
-                && loaded.WriteSeq == found.WriteSeq && WriteSeqInFile(folder, loaded.StorageId) <= Math.Max(found.WriteSeq, found.WriteSeqInFile);
+            if (!_peers.TryGetValue((loaded.Key, loaded.StorageId), out TrustedPeer? found))
+                return false;
+
+            bool isUnchanged = loaded.Moment.HasIdentityOf(found.Moment) && loaded.WriteSeq == found.WriteSeq;
+            return isUnchanged && WriteSeqInFile(folder, loaded.StorageId) <= Math.Max(found.WriteSeq, found.WriteSeqInFile);
         }
     }
 
@@ -47,6 +50,7 @@ internal sealed class StorageTrust
     {
         if (options is not { TrustStorage: true, Memory.Trust: { } trust } || trust.HasCaptured(name))
             return;
+
         DatabasePositions? found = null;
         try
         {
@@ -56,6 +60,7 @@ internal sealed class StorageTrust
         {
             // An empty database has no state to trust, and an activation reports the damage of a corrupt one.
         }
+
         trust.Record(name, found, options.Folder, log);
     }
 
@@ -84,6 +89,7 @@ internal sealed class StorageTrust
         {
             if (!_captured.Add(name) || found is null)
                 return;
+
             foreach ((PeerKey key, StorageMark mark) in found.Peers)
             {
                 try
@@ -99,6 +105,7 @@ internal sealed class StorageTrust
                 {
                     PeerHostLogMessages.WitnessKept(log, mark.StorageId, e);
                 }
+
                 _peers[(key, mark.StorageId)] = new TrustedPeer(found.Moment, mark.WriteSeq, WriteSeqInFile(folder, mark.StorageId));
             }
         }

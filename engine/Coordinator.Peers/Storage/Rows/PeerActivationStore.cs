@@ -78,6 +78,7 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
         {
             if (connections.Outage.ShouldLogFailure(log, e, nameof(StorageLogMessages.ActivationUnavailable)))
                 StorageLogMessages.ActivationUnavailable(log, key, e.Message);
+
             return new ActivationResult.Unavailable(e);
         }
     }
@@ -184,6 +185,7 @@ internal sealed class PeerActivationStore(DatabaseConnectionPool connections, Po
         command.Add(key.Group).Add(key.Peer.Value).Add(owner).Add(activation).Add(reached.StorageId).Add(reached.Epoch).Add(reached.WriteSeq);
         if (await ReadTakeoverAsync(command, activation) is { } taken)
             return taken;
+
         return Takeover.Rejected(reached.Epoch > 0 && await ReadPositionAsync(connection, key) is { } stored
             ? new ActivationResult.WentBack(StorageWitness.Against(stored, reached))
             : new ActivationResult.Missing());

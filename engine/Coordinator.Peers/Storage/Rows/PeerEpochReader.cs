@@ -109,9 +109,11 @@ internal sealed class PeerEpochReader : IAsyncDisposable
             // After any error, return no result and use a new connection for the next request.
             if (e is TimeoutException)
                 _connections.Reads.Record(startedAt);
+
             _connections.CloseAfterTimeout(e);
             if (_connections.Outage.ShouldLogFailure(_log, e, nameof(StorageLogMessages.EpochsNotRead)))
                 StorageLogMessages.EpochsNotRead(_log, e.Message);
+
             Drop();
             return null;
         }

@@ -55,17 +55,26 @@ internal sealed record PeerRow(
 
     private void Verify(int identity, int state, int log, int snapshot)
     {
-        string? wrong =
-            identity != RowChecksums.Identity(Key, StorageId) ? "checksum mismatch in storage_id"
-            : state != RowChecksums.State(Key, WriteSeq, HardState) ? "checksum mismatch in write_seq, term, vote, commit_index"
-            : log != RowChecksums.Log(Key, LastIndex) ? "checksum mismatch in last_index"
-            : snapshot != RowChecksums.Snapshot(Key, Snapshot) ? "checksum mismatch in the snapshot columns"
-            : HardState.Commit > LastIndex ? $"commit_index {HardState.Commit} is above last_index {LastIndex}"
-            : Snapshot.Index > LastIndex ? $"snapshot_index {Snapshot.Index} is above last_index {LastIndex}"
-            : null;
-        if (wrong is not null)
-        {
-            throw new CorruptRowException($"table peer, peer {Key}: {wrong}");
-        }
+        if (FindCorruption(identity, state, log, snapshot) is { } problem)
+            throw new CorruptRowException($"table peer, peer {Key}: {problem}");
+    }
+
+    private string? FindCorruption(int identity, int state, int log, int snapshot)
+    {
+        if (identity != RowChecksums.Identity(Key, StorageId))
+            return "checksum mismatch in storage_id";
+        if (state != RowChecksums.State(Key, WriteSeq, HardState))
+            return "checksum mismatch in write_seq, term, vote, commit_index";
+        if (log != RowChecksums.Log(Key, LastIndex))
+            return "checksum mismatch in last_index";
+        if (snapshot != RowChecksums.Snapshot(Key, Snapshot))
+            return "checksum mismatch in the snapshot columns";
+
+        if (HardState.Commit > LastIndex)
+            return $"commit_index {HardState.Commit} is above last_index {LastIndex}";
+        if (Snapshot.Index > LastIndex)
+            return $"snapshot_index {Snapshot.Index} is above last_index {LastIndex}";
+
+        return null;
     }
 }

@@ -35,6 +35,7 @@ internal sealed class PostUpgradeSchemaMigrator(DatabaseConnectionPool connectio
         int level = known < SchemaMigrations.Version ? LevelOf(peer) : 0;
         if (level == 0 || level < SchemaMigrations.Steps[known].Level)
             return Task.CompletedTask;
+
         lock (_gate)
         {
             return _try is null || connections.Time.GetElapsedTime(_triedAt) > Pause ? Start(level) : _try;
@@ -60,6 +61,7 @@ internal sealed class PostUpgradeSchemaMigrator(DatabaseConnectionPool connectio
                 _triedAt = connections.Time.GetTimestamp();
                 _try = connections.RunInBackground(() => TryAsync(level));
             }
+
             return _try ?? Task.CompletedTask;
         }
     }
@@ -73,6 +75,7 @@ internal sealed class PostUpgradeSchemaMigrator(DatabaseConnectionPool connectio
                 StorageLogMessages.SchemaNotRaised(log, reason);
             else
                 StorageLogMessages.SchemaMigrationPostponed(log, reason);
+
             _retry?.Dispose();
             _retry = _isDisposed ? null : connections.Time.CreateTimer(_ => Start(level), null, Pause, Timeout.InfiniteTimeSpan);
         }

@@ -281,19 +281,25 @@ internal sealed class InstanceLifecycle(bool isResettable)
     private InstanceStep ChooseRole(TimeSpan now, InstanceObservation seen)
     {
         bool isOwn = seen.Primary == seen.Own;
+
         // After a reconnect, the row can have an earlier address of this host, even from a claim that timed out.
         bool isFree = seen.Primary is null || seen.HasPrimaryFailed || seen.HasOwnName;
-        _vacantSince = isFree && !isOwn && !seen.HasOwnName ? _vacantSince ?? now : null;
+        bool isVacant = isFree && !isOwn && !seen.HasOwnName;
+        _vacantSince = isVacant ? _vacantSince ?? now : null;
+
         if (!isOwn && !isFree && seen.IsPrimaryConnected)
         {
             _followed = seen.Primary;
             return Enter(InstanceState.Following, InstanceStep.OpenLink);
         }
+
         if (!(isOwn || isFree) || now < _claimsFrom)
             return Enter(InstanceState.Searching);
+
         // A draining primary would cause a second takeover. The wait is limited, because the successor might be paused.
         if (seen is { IsDraining: true, HasSuccessor: true } && now - _vacantSince < DeferredReads * seen.ReadInterval)
             return Enter(InstanceState.Deferring);
+
         return Enter(InstanceState.TakingOver, isOwn ? InstanceStep.StartPeers : InstanceStep.Claim);
     }
 

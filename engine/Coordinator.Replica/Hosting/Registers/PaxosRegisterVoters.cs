@@ -15,10 +15,19 @@ internal sealed record PaxosRegisterVoters(IReadOnlyDictionary<string, Guid> Cur
     public int Surplus(IReadOnlyCollection<Guid> copies) => Math.Min(Surplus(Current, copies), Surplus(Outgoing ?? Current, copies));
 
     /// <summary>Returns the next step toward the wanted voters, or this instance if no step is needed.</summary>
-    public PaxosRegisterVoters StepToward(IReadOnlyDictionary<string, Guid>? wanted) =>
-        Outgoing is not null ? new(Current)
-        : wanted is null || (wanted.Count == Current.Count && wanted.All(Current.Contains)) ? this
-        : new(wanted, Current);
+    public PaxosRegisterVoters StepToward(IReadOnlyDictionary<string, Guid>? wanted)
+    {
+        if (Outgoing is not null)
+            return new(Current);
+        if (wanted is null)
+            return this;
+
+        bool hasWantedVoters = wanted.Count == Current.Count && wanted.All(Current.Contains);
+        if (hasWantedVoters)
+            return this;
+
+        return new(wanted, Current);
+    }
 
     // A cloned database has the ID of its source, and a response from one of them must not count for both.
     private static int Surplus(IReadOnlyDictionary<string, Guid> voters, IReadOnlyCollection<Guid> copies) =>

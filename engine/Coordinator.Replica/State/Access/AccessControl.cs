@@ -56,12 +56,14 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
         string key = groups.Count == 0 && !isOperator ? name : $"{(isOperator ? "\n" : "")}{name}\n{string.Join('\n', groups)}";
         if (_principals.TryGetValue(key, out Principal? known))
             return known;
+
         // Clearing the full cache is safe, because sessions and leases keep their own references to their principals.
         if (_principals.Count >= MaxPrincipals)
         {
             _principals.Clear();
             _latest.Clear();
         }
+
         var principal = new Principal(name, [.. groups], isOperator);
         _principals.Add(key, principal);
         return principal;
@@ -73,17 +75,19 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     /// </summary>
     public bool Allows(Principal who, Permission permission, AccessKind kind, string prefix)
     {
-        if (!IsEnabled || who.IsOperator)
+        if (IsUnrestricted(who))
             return true;
+
         // Permission to write settings includes permission to roll out those settings. For a key that stores rollout
         // data, check the permission on the corresponding settings key.
         if (kind == AccessKind.Config && (featureLevel?.Invoke() ?? FeatureLevels.Known) >= FeatureLevels.Releases)
             prefix = ReleaseNames.SettingsOf(prefix);
         foreach (AccessGrant grant in who.GrantsOf(Index))
         {
-            if (Has(grant, permission) && (grant.Kinds.Count == 0 || grant.Kinds.Contains(kind)) && Covers(grant, prefix))
+            if (Has(grant, permission) && AppliesTo(grant, kind) && Covers(grant, prefix))
                 return true;
         }
+
         return false;
     }
 
@@ -99,6 +103,7 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     {
         if (!Index.ReportPrefixes.Any(other => prefix.StartsWith(other, StringComparison.Ordinal) || other.StartsWith(prefix, StringComparison.Ordinal)))
             return true;
+
         List<AccessGrant> grants = who.GrantsOf(Index).FindAll(grant => AccessPolicyIndex.IsOfReports(grant) && Covers(grant, prefix));
         return grants.Count > 0 && labels.All(label => grants.Exists(grant => grant.Labels.Contains(label)));
     }
@@ -106,15 +111,17 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     /// <summary>Returns the prefixes under which a principal can observe a kind. The prefixes do not overlap.</summary>
     public List<string> ObservedPrefixes(Principal who, HoldingKind kind)
     {
-        if (!IsEnabled || who.IsOperator)
+        if (IsUnrestricted(who))
             return [""];
+
         List<string> prefixes = [];
         foreach (AccessGrant grant in who.GrantsOf(Index).OrderBy(grant => grant.Prefix, StringComparer.Ordinal))
         {
             bool isCovered = prefixes.Count > 0 && grant.Prefix.StartsWith(prefixes[^1], StringComparison.Ordinal);
-            if (!isCovered && Has(grant, Permission.Observe) && (grant.Kinds.Count == 0 || grant.Kinds.Contains(KindOf(kind))))
+            if (!isCovered && Has(grant, Permission.Observe) && AppliesTo(grant, KindOf(kind)))
                 prefixes.Add(grant.Prefix);
         }
+
         return prefixes;
     }
 
@@ -134,24 +141,46 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     /// Returns whether a principal has a permission for every resource and key of every kind. The policy must list the
     /// permission explicitly, so a permission that is only implied by another does not count.
     /// </summary>
-    public bool AllowsAll(Principal who, Permission permission) => !IsEnabled || who.IsOperator
-        || Array.TrueForAll(Kinds, kind => who.GrantsOf(Index).Exists(grant => grant.Permissions.Contains(permission)
-            && grant.Prefix.Length == 0 && (grant.Kinds.Count == 0 || grant.Kinds.Contains(kind))));
+    public bool AllowsAll(Principal who, Permission permission)
+    {
+        if (IsUnrestricted(who))
+            return true;
+
+        return Array.TrueForAll(Kinds, kind => who.GrantsOf(Index).Exists(grant => GrantsAllOf(grant, kind)));
+
+        bool GrantsAllOf(AccessGrant grant, AccessKind kind) => grant.Permissions.Contains(permission) && grant.Prefix.Length == 0 && AppliesTo(grant, kind);
+    }
 
     /// <summary>
     /// Returns whether a principal is allowed to create a session. A client needs a session for everything except plain
     /// reads. An anonymous caller must have the <c>Hold</c> or <c>Write</c> permission, because anonymous readers could
     /// otherwise exhaust the session limit.
     /// </summary>
-    public bool CanCreateSession(Principal who) => !IsEnabled || who.IsOperator || (who.Name.Length > 0 && who.GrantsOf(Index).Count > 0)
-        || AllowsAny(who, Permission.Hold) || AllowsAny(who, Permission.Write);
+    public bool CanCreateSession(Principal who)
+    {
+        if (IsUnrestricted(who))
+            return true;
+
+        bool isNamedWithGrants = who.Name.Length > 0 && who.GrantsOf(Index).Count > 0;
+        return isNamedWithGrants || AllowsAny(who, Permission.Hold) || AllowsAny(who, Permission.Write);
+    }
 
     /// <summary>
     /// Returns whether a caller is allowed to act as the owner of a session or lease. An ordinary identity that has the
     /// same name as the operator cannot use the operator's sessions.
     /// </summary>
-    public bool IsOwn(Principal owner, Identity? who) =>
-        !IsEnabled || who is { Operator: true } || (who is not null && who.Name == owner.Name && !owner.IsOperator);
+    public bool IsOwn(Principal owner, Identity? who)
+    {
+        if (!IsEnabled || who is { Operator: true })
+            return true;
+
+        return who is not null && who.Name == owner.Name && !owner.IsOperator;
+    }
+
+    private bool IsUnrestricted(Principal who) => !IsEnabled || who.IsOperator;
+
+    /// <summary>Returns whether a grant applies to a kind. A grant that lists no kinds applies to all.</summary>
+    private static bool AppliesTo(AccessGrant grant, AccessKind kind) => grant.Kinds.Count == 0 || grant.Kinds.Contains(kind);
 
     private static bool Covers(AccessGrant grant, string prefix) => prefix.StartsWith(grant.Prefix, StringComparison.Ordinal);
 

@@ -18,6 +18,7 @@ internal static class PermissionChecker
             return ErrorCode.Ok;
         if (IsAdministration(command.OperationCase))
             return CodeOf(command.Identity, access.CanAdminister(command.Identity));
+
         return access.IsEnabled
             ? CodeOf(command.Identity, CanExecute(access, access.PrincipalOf(command.Identity), command))
             : ErrorCode.Ok;
@@ -32,12 +33,15 @@ internal static class PermissionChecker
             return CodeOf(query.Identity, access.CanAdminister(query.Identity));
         if (!access.IsEnabled)
             return ErrorCode.Ok;
+
         Principal who = access.PrincipalOf(query.Identity);
+
         // If the caller is not allowed to see a session, respond as if the session did not exist.
         if (query.GetSession is { } session)
             return CanSee(state, who, query.Identity, session.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound;
         if (query.GetWait is { } wait)
             return CanSee(state, who, query.Identity, wait.SessionId) ? ErrorCode.Ok : ErrorCode.NotWaiting;
+
         return CodeOf(query.Identity, CanQuery(access, who, query));
     }
 
@@ -93,9 +97,13 @@ internal static class PermissionChecker
         _ => false,
     };
 
-    private static ErrorCode CodeOf(Identity? identity, bool isAllowed) => isAllowed ? ErrorCode.Ok
-        : identity is null or { Name: "" } ? ErrorCode.Unauthenticated
-        : ErrorCode.PermissionDenied;
+    private static ErrorCode CodeOf(Identity? identity, bool isAllowed)
+    {
+        if (isAllowed)
+            return ErrorCode.Ok;
+
+        return identity is null or { Name: "" } ? ErrorCode.Unauthenticated : ErrorCode.PermissionDenied;
+    }
 
     private static bool CanExecute(AccessControl access, Principal who, Command command) => command.OperationCase switch
     {

@@ -43,19 +43,23 @@ internal sealed class QuotaUsageTracker
     /// <summary>Recounts all usage for the state's current policy.</summary>
     public void Restart(CoordinationState state)
     {
-        (_policy, _index) = (state.Access.Policy, state.Access.Index);
+        _policy = state.Access.Policy;
+        _index = state.Access.Index;
         _countsRollouts = state.FeatureLevel >= FeatureLevels.GuardedReleases;
         _identities = new BlockSortedMap<string, QuotaUsageCounts, OrdinalKeyComparer>();
         _prefixes.Clear();
         foreach (AccessQuota quota in _policy.Quotas.Where(quota => quota.HasPrefix))
             _prefixes.Add(quota.Prefix, new QuotaUsageCounts("", quota.Prefix, QuotaLimits.OfPrefix(quota)));
+
         _lengths = [.. _prefixes.Keys.Select(prefix => prefix.Length).Distinct().Order()];
         if (!IsCounting)
             return;
+
         foreach (Session session in state.Sessions.ById.All())
             CountSession(session.Owner, 1);
         foreach (LockClaim claim in state.Holdings.Claims())
             Count(claim, 1);
+
         BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = state.Config.Records.All();
         while (records.MoveNext())
             Count(records.Key, records.Current, 1);
@@ -87,6 +91,7 @@ internal sealed class QuotaUsageTracker
     {
         if (!IsCounting || (waits && part.Claim.IsUpgrade))
             return;
+
         LockClaim claim = part.Claim;
         string? identity = IdentityOf(claim.Session?.Owner ?? claim.Lease!.Owner);
         if (waits)
@@ -99,10 +104,12 @@ internal sealed class QuotaUsageTracker
     {
         if (!IsCounting)
             return;
+
         Add(record.Writer, key, QuotaKind.Keys, times);
         Add(record.Writer, key, QuotaKind.Bytes, times * record.SizeWith(key));
         if (!_countsRollouts || !ReleaseNames.IsRelease(key))
             return;
+
         // A rollout's key also counts toward the prefixes of its settings, except those that were counted above.
         string settings = ReleaseNames.SettingsOf(key);
         for (int i = 0; i < _lengths.Length && _lengths[i] <= settings.Length; i++)
@@ -112,6 +119,7 @@ internal sealed class QuotaUsageTracker
             {
                 continue;
             }
+
             Add(use, QuotaKind.Keys, times);
             Add(use, QuotaKind.Bytes, times * record.SizeWith(key));
         }
@@ -152,17 +160,24 @@ internal sealed class QuotaUsageTracker
         long[] after = [.. _steps.Select(step => step.Use[step.Kind])];
         foreach ((QuotaUsageCounts use, QuotaKind kind, long amount) in _steps)
             use[kind] -= amount;
+
         ExceededQuota? exceeded = null;
         for (int i = 0; i < after.Length && exceeded is null; i++)
         {
             // Only an increase in usage can exceed a quota. If a quota was lowered below an owner's current usage, the
             // owner can still reduce the usage.
             (QuotaUsageCounts use, QuotaKind kind, _) = _steps[i];
-            if (after[i] > use[kind] && (use.Limits ?? owner.LimitsOf(_index))[kind] is { } limit && after[i] > limit)
+            if (after[i] <= use[kind])
+                continue;
+
+            QuotaLimits limits = use.Limits ?? owner.LimitsOf(_index);
+            if (limits[kind] is { } limit && after[i] > limit)
                 exceeded = Describe(use, kind, limit);
         }
+
         foreach ((QuotaUsageCounts use, _, _) in _steps)
             RemoveIfUnused(use);
+
         _steps.Clear();
         return exceeded;
     }
@@ -179,7 +194,8 @@ internal sealed class QuotaUsageTracker
     {
         var again = new QuotaUsageTracker();
         again.Restart(state);
-        (string counted, string there) = (ToString(), again.ToString());
+        string counted = ToString();
+        string there = again.ToString();
         return counted == there ? null : $"The tracked quota usage is\n{counted}but the actual usage is\n{there}";
     }
 
@@ -237,7 +253,11 @@ internal sealed class QuotaUsageTracker
     private QuotaUsageCounts UseOf(string identity)
     {
         if (!_identities.TryGet(identity, out QuotaUsageCounts? use))
-            _identities.Add(identity, use = new QuotaUsageCounts(identity));
+        {
+            use = new QuotaUsageCounts(identity);
+            _identities.Add(identity, use);
+        }
+
         return use;
     }
 

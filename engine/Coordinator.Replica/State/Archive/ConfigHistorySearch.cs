@@ -84,12 +84,19 @@ internal sealed class ConfigHistorySearch(ConfigStore store, ListConfigHistory l
     private void Offer(RetainedConfigChange change)
     {
         (long, string) position = (change.At.Revision, change.Key);
-        if (change.At.UnixMs < list.FromUnixMs || (list.ToUnixMs != 0 && change.At.UnixMs > list.ToUnixMs)
-            || (list.BeforeRevision != 0 && OldestFirst.Compare(position, (list.BeforeRevision, list.BeforeKey)) >= 0)
-            || !(list.IsKey || ConfigArchive.IsSetting(change.Key)))
-        {
+        bool isTooEarly = change.At.UnixMs < list.FromUnixMs;
+        bool isTooLate = list.ToUnixMs != 0 && change.At.UnixMs > list.ToUnixMs;
+        if (isTooEarly || isTooLate)
             return;
-        }
+
+        bool isOnEarlierPage = list.BeforeRevision != 0 && OldestFirst.Compare(position, (list.BeforeRevision, list.BeforeKey)) >= 0;
+        if (isOnEarlierPage)
+            return;
+
+        bool isListed = list.IsKey || ConfigArchive.IsSetting(change.Key);
+        if (!isListed)
+            return;
+
         if (IsFull)
             _newest.EnqueueDequeue(change, position);
         else

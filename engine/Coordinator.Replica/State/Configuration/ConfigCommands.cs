@@ -169,7 +169,10 @@ internal sealed class ConfigCommands(ConfigStore store)
     }
 
     // A null argument means that the version or revision is not checked. A missing key has version 0 and revision 0.
-    private static bool IsAsExpected(ConfigRecord? record, long? version, long? modifyRevision) =>
-        (version ?? record?.Version ?? 0) == (record?.Version ?? 0)
-        && (modifyRevision ?? record?.ModifyRevision ?? 0) == (record?.ModifyRevision ?? 0);
+    private static bool IsAsExpected(ConfigRecord? record, long? version, long? modifyRevision)
+    {
+        bool hasVersion = version is null || version == (record?.Version ?? 0);
+        bool hasRevision = modifyRevision is null || modifyRevision == (record?.ModifyRevision ?? 0);
+        return hasVersion && hasRevision;
+    }
 }

@@ -73,8 +73,14 @@ internal class ConfigRecord
     public long SizeWith(string key) => Encoding.UTF8.GetByteCount(key) + _value.Length + Encoding.UTF8.GetByteCount(ContentType);
 
     public bool HasSameContents(ConfigRecord other) =>
-        ModifyRevision == other.ModifyRevision && CreateRevision == other.CreateRevision && Version == other.Version && ModifyUnixMs == other.ModifyUnixMs
-        && SessionId == other.SessionId && Writer == other.Writer && ContentType == other.ContentType && Author == other.Author
+        ModifyRevision == other.ModifyRevision
+        && CreateRevision == other.CreateRevision
+        && Version == other.Version
+        && ModifyUnixMs == other.ModifyUnixMs
+        && SessionId == other.SessionId
+        && Writer == other.Writer
+        && ContentType == other.ContentType
+        && Author == other.Author
         && ValueSpan.SequenceEqual(other.ValueSpan);
 
     public ulong HashWith(string key)

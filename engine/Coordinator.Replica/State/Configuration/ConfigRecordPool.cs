@@ -31,13 +31,17 @@ internal sealed class ConfigRecordPool
     {
         foreach (WeakReference<RecordMap> reference in _maps)
         {
-            if (reference.TryGetTarget(out RecordMap? map) && map != own
-                && map.Peek(key) is ({ } otherKey, { } other) && otherKey == key && other.HasSameContents(record))
+            if (!reference.TryGetTarget(out RecordMap? map) || map == own)
+                continue;
+
+            if (map.Peek(key) is ({ } otherKey, { } other) && otherKey == key && other.HasSameContents(record))
             {
-                (key, record) = (otherKey, other);
+                key = otherKey;
+                record = other;
                 return true;
             }
         }
+
         return TryShareLarge(key, ref record);
     }
 

@@ -81,7 +81,11 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
         _changes.Add(change with { HashThrough = _hashThrough, BytesThrough = _bytesThrough });
         _added++;
         if (!_byKey.TryGet(change.Key, out ConfigChangeQueue? ofKey))
-            _byKey.Add(change.Key, ofKey = _spareQueues.TryPop(out ConfigChangeQueue? spare) ? spare : new ConfigChangeQueue(_changes));
+        {
+            ofKey = _spareQueues.TryPop(out ConfigChangeQueue? spare) ? spare : new ConfigChangeQueue(_changes);
+            _byKey.Add(change.Key, ofKey);
+        }
+
         ofKey.AddNewest();
     }
 
@@ -112,12 +116,15 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
     {
         if (revision <= CompactedRevision)
             return;
+
         CompactedRevision = revision;
         _first = Search(revision);
         if (_first == 0)
             return;
+
         ConfigChange last = _changes[_first - 1];
-        (_hashBelow, _bytesBelow) = (last.HashThrough, last.BytesThrough);
+        _hashBelow = last.HashThrough;
+        _bytesBelow = last.BytesThrough;
         if (last.Revision > Oldest.Revision && last.UnixMs != 0)
             Oldest = new TimestampedRevision(last.Revision, last.UnixMs);
     }
@@ -155,6 +162,7 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
         other = 0;
         if (Oldest.UnixMs == 0 || unixMs < Oldest.UnixMs)
             return null;
+
         TimestampedRevision last = Oldest, firstLast = default;
         for (int i = FirstAbove(Oldest.Revision); i < Count; i++)
         {
@@ -164,8 +172,10 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
             else if (firstLast == default)
                 firstLast = last;
         }
+
         if (firstLast != default && firstLast != last)
             other = firstLast.Revision;
+
         return last;
     }
 
@@ -179,9 +189,11 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
             _changes.DropFirst();
             if (!_byKey.TryGet(key, out ConfigChangeQueue? ofKey))
                 throw new InvalidOperationException($"The history has no index entry for the key '{key}', whose change is being dropped.");
+
             ofKey.DropFirst();
             if (ofKey.Count > 0)
                 continue;
+
             _byKey.Remove(key);
             if (_spareQueues.Count < DroppedPerEntry)
                 _spareQueues.Push(ofKey);
@@ -193,11 +205,13 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
     {
         int low = 0;
         int high = _changes.Count;
+
         // Each put searches for the newest change and for the oldest one.
         if (high > 2 && _changes[high - 2].Revision <= revision)
             low = high - 1;
         else if (high > 2 && _changes[1].Revision > revision)
             high = 1;
+
         while (low < high)
         {
             int middle = (low + high) >>> 1;
@@ -206,6 +220,7 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
             else
                 high = middle;
         }
+
         return low;
     }
 
@@ -226,6 +241,7 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
             else
                 high = middle - 1;
         }
+
         return this[low];
     }
 }

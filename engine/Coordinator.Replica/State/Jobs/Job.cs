@@ -181,11 +181,15 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     {
         if (Run is { Due.IsAdditional: false } || Waiting is not null || Past.FindLast(past => !past.Run.Due.IsAdditional) is not { } latest)
             return null;
+
         long dueMs = latest.Run.Due.DueMs;
         CompletedJobRun last = Past.FindLast(past => past.Run.Due.DueMs == dueMs)!;
-        return last.Outcome == Contracts.RunOutcome.Succeeded || dueMs <= SkippedToMs || Run?.Due.DueMs == dueMs || FindWaiting(dueMs) is not null
-            ? null
-            : last;
+        bool isDismissed = dueMs <= SkippedToMs;
+        if (last.Outcome == Contracts.RunOutcome.Succeeded || isDismissed)
+            return null;
+
+        bool hasAnotherAttempt = Run?.Due.DueMs == dueMs || FindWaiting(dueMs) is not null;
+        return hasAnotherAttempt ? null : last;
     }
 }
 

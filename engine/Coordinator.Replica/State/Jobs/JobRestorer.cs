@@ -26,6 +26,7 @@ internal static class JobRestorer
             if (before.Run is not null && saved.FeatureLevel >= FeatureLevels.JobFailures)
                 dropped.AddRange(jobs.Failures.Add(job.Name, job.Past[^1], saved.LogTimeUs, exceptionType: "", stackTrace: ""));
         }
+
         if (saved.FeatureLevel >= FeatureLevels.JobFailureTracking)
             jobs.CountDropped(dropped, saved.LogTimeUs);
     }
@@ -49,6 +50,7 @@ internal static class JobRestorer
         };
         foreach (TimeRange started in before.Started.Ranges)
             job.Started.Add(started);
+
         job.Replaced.AddRange(before.Replaced);
         job.Canceled.AddRange(before.Canceled);
         job.Past.AddRange(before.Past);
@@ -56,6 +58,7 @@ internal static class JobRestorer
             JobTable.AddPast(job, new CompletedJobRun(run, Math.Max(run.StartedUs, before.LastUsedUs), EndedMs: 0, RunOutcome.Lost, ""));
         if (level >= FeatureLevels.JobReruns)
             KeepMissedRuns(before, job, lostUntilMs);
+
         return job;
     }
 
@@ -64,11 +67,15 @@ internal static class JobRestorer
         job.SkippedToMs = before.SkippedToMs;
         job.Ledger.CopyFrom(before.Ledger);
         job.Earlier.AddRange(before.Earlier);
+
         // A time that precedes the job's own records cannot be the time of the restore. The first command for the job
         // then sets the bound.
-        job.UnknownUntilMs = lostUntilMs is not { } untilMs ? before.UnknownUntilMs
-            : untilMs >= Math.Max(before.DueAfterMs, before.SkippedToMs) ? untilMs
-            : AccessRules.UnixMsMax;
+        job.UnknownUntilMs = lostUntilMs switch
+        {
+            null => before.UnknownUntilMs,
+            { } untilMs when untilMs >= Math.Max(before.DueAfterMs, before.SkippedToMs) => untilMs,
+            _ => AccessRules.UnixMsMax,
+        };
         foreach (WaitingJobRun waiting in before.AllWaiting)
             job.AddWaiting(waiting with { IsUnknown = waiting.IsUnknown || lostUntilMs is not null });
         if (before is { Run: { IsAgainIfLost: true } run, IsStopRequested: false })

@@ -29,6 +29,7 @@ internal sealed partial class JobTable
     {
         if (context.Level >= FeatureLevels.JobFailureTracking)
             return;
+
         foreach (Job job in ByName.All())
         {
             if (job.Past.Exists(past => IsCleared(job, past)))
@@ -62,6 +63,7 @@ internal sealed partial class JobTable
     {
         if (context.Level < FeatureLevels.JobFailures)
             return;
+
         IReadOnlyList<string> dropped = Failures.Add(job.Name, past, context.LogTimeUs, result?.ExceptionType ?? "", result?.StackTrace ?? "");
         if (context.Level < FeatureLevels.JobFailureTracking)
             return;

@@ -25,6 +25,7 @@ internal sealed partial class JobTable
     {
         if (Find(change.Name) is not { } job)
             return StoredCommandResult.Rejected(ErrorCode.JobNotFound);
+
         AlignWithClock(job, change.AsOfUnixMs, firstDueMs: 0, context);
         switch (change.Change)
         {
@@ -34,7 +35,7 @@ internal sealed partial class JobTable
                 Remove(job);
                 return StoredCommandResult.Done();
             case JobChange.StopRun:
-                return StoredCommandResult.Done(job.Run is { } run && (change.Token == 0 || change.Token == run.Token) ? run.Token : 0);
+                return StoredCommandResult.Done(TokenOfRunToStop(job, change.Token));
             case JobChange.DismissFailure:
                 return StoredCommandResult.Done(Dismiss(job, change.DueUnixMs, context) ? 1 : 0);
             case JobChange.CancelWaiting:
@@ -57,9 +58,19 @@ internal sealed partial class JobTable
                     return StoredCommandResult.Rejected(rejected);
                 break;
         }
+
         NoteChange(job, context);
         size.Count(job);
         return StoredCommandResult.Done();
+    }
+
+    /// <summary>Returns the token of the current run if it matches, or 0. The token 0 matches any run.</summary>
+    private static long TokenOfRunToStop(Job job, long token)
+    {
+        if (job.Run is not { } run)
+            return 0;
+
+        return token == 0 || token == run.Token ? run.Token : 0;
     }
 
     /// <summary>
@@ -75,22 +86,30 @@ internal sealed partial class JobTable
         StartRun start = acquire.Run;
         if (Find(acquire.Name) is not { } job)
             return ErrorCode.JobNotFound;
+
         AlignWithClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
         WaitingJobRun? waiting = job.FindWaiting(start.DueUnixMs);
         ErrorCode rejection = FindRejection(job, waiting, start, context);
-        // The sender has not seen the latest change of the ledger, and plans again when that change arrives.
-        if (rejection == ErrorCode.Ok && start.Report is { } report && start.DueUnixMs > job.Ledger.AccountedMs && job.Ledger.IsStale(report))
-            return ErrorCode.RunAlreadyStarted;
-        if (rejection == ErrorCode.Ok && waiting is null && job.Canceled.Contains(start.DueUnixMs))
-            return RejectCanceled(job, start, context);
-        if (rejection != ErrorCode.Ok || !(waiting?.IsUnknown ?? start.DueUnixMs <= job.UnknownUntilMs))
+        if (rejection != ErrorCode.Ok)
             return rejection;
+
+        // The sender has not seen the latest change of the ledger, and plans again when that change arrives.
+        if (start.Report is { } report && start.DueUnixMs > job.Ledger.AccountedMs && job.Ledger.IsStale(report))
+            return ErrorCode.RunAlreadyStarted;
+        if (waiting is null && job.Canceled.Contains(start.DueUnixMs))
+            return RejectCanceled(job, start, context);
+
+        bool mightHaveStarted = waiting?.IsUnknown ?? start.DueUnixMs <= job.UnknownUntilMs;
+        if (!mightHaveStarted)
+            return ErrorCode.Ok;
+
         JobRunAttempt run = Take(job, start, context);
         CompletedJobRun unknown = Unknown(run, start.AgainIfLost, context);
         AddPast(job, unknown);
         AddFailure(job, unknown, result: null, context);
         if (start.AgainIfLost)
             StartAgain(job, RunOutcome.Lost, afterUs: 0, run, context.LogTimeUs);
+
         NoteChange(job, context);
         size.Count(job);
         return ErrorCode.RunAlreadyStarted;
@@ -130,9 +149,12 @@ internal sealed partial class JobTable
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
             return;
+
         RunOutcome outcome = result?.Outcome ?? RunOutcome.Lost;
         bool isStopRequested = job.IsStopRequested;
-        (job.Run, job.IsStopRequested) = (null, false);
+        job.Run = null;
+        job.IsStopRequested = false;
+
         var past = new CompletedJobRun(run, context.LogTimeUs, EndOf(run, result, context), outcome, result?.Message ?? "");
         AddPast(job, past);
         if (outcome == RunOutcome.Succeeded)
@@ -145,6 +167,7 @@ internal sealed partial class JobTable
         {
             AddFailure(job, past, result, context);
         }
+
         bool isAgain = outcome switch
         {
             RunOutcome.Lost => run.IsAgainIfLost,
@@ -153,6 +176,7 @@ internal sealed partial class JobTable
         };
         if (isAgain && !isStopRequested)
             StartAgain(job, outcome, result?.RetryAfterUs ?? 0, run.Due, context.LogTimeUs);
+
         job.LastUsedUs = context.LogTimeUs;
         NoteChange(job, context);
         size.Count(job);
@@ -165,11 +189,13 @@ internal sealed partial class JobTable
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
             return;
+
         if (job.IsStopRequested)
         {
             End(resource, token, new RunResult { Outcome = RunOutcome.Stopped }, context);
             return;
         }
+
         job.Run = null;
         job.AddWaiting(new WaitingJobRun(run.Due, context.LogTimeUs));
         NoteChange(job, context);
@@ -230,6 +256,7 @@ internal sealed partial class JobTable
             NoteChange(job, context);
             size.Count(job);
         }
+
         return ErrorCode.RunAlreadyStarted;
     }
 
@@ -254,8 +281,13 @@ internal sealed partial class JobTable
         new ActiveJobRun(run, context.Index, Instance: "", context.LogTimeUs, run.DueMs, isAgainIfLost),
         context.LogTimeUs, EndedMs: 0, RunOutcome.Lost, UnknownMessage);
 
-    private Job? FindRun(LockResource resource, long token) =>
-        resource.Kind == HoldingKind.Lock && ByName.Count > 0 && Find(resource.Name) is { } job && job.Run?.Token == token ? job : null;
+    private Job? FindRun(LockResource resource, long token)
+    {
+        if (resource.Kind != HoldingKind.Lock || ByName.Count == 0)
+            return null;
+
+        return Find(resource.Name) is { } job && job.Run?.Token == token ? job : null;
+    }
 
     private static ErrorCode FindRejection(Job job, WaitingJobRun? waiting, StartRun start, in EntryApplyContext context)
     {
@@ -265,9 +297,10 @@ internal sealed partial class JobTable
             return ErrorCode.ScheduleReplaced;
         if (waiting is not null)
             return waiting.NotBeforeUs > context.LogTimeUs ? ErrorCode.RunNotDue : ErrorCode.Ok;
-        return start.DueUnixMs <= job.DueAfterMs ? ErrorCode.RunAlreadyStarted
-            : start.DueUnixMs > start.AsOfUnixMs ? ErrorCode.RunNotDue
-            : ErrorCode.Ok;
+        if (start.DueUnixMs <= job.DueAfterMs)
+            return ErrorCode.RunAlreadyStarted;
+
+        return start.DueUnixMs > start.AsOfUnixMs ? ErrorCode.RunNotDue : ErrorCode.Ok;
     }
 
     /// <summary>Marks a due time as started, and returns its attempt.</summary>
@@ -279,14 +312,18 @@ internal sealed partial class JobTable
         AddLostRuns(job, start.Report, accountedMs, Math.Min(job.Ledger.AccountedMs, start.DueUnixMs - 1), context);
         if (job.Waiting?.Due.DueMs < run.DueMs && !run.IsAdditional)
             job.DropWaiting(SkipReason.Missed);
-        // Unless the run is an additional one, it supersedes the waiting runs that were due earlier, except for reruns.
-        job.RemoveWaiting(waiting => waiting.DueMs == run.DueMs || (waiting.DueMs < run.DueMs && !run.IsAdditional && waiting.Kind != JobRunKind.Rerun));
+
+        job.RemoveWaiting(waiting => waiting.DueMs == run.DueMs || Supersedes(run, waiting));
         job.Started.Add(start.DueUnixMs);
         AlignWithClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
         job.NextDueMs = start.NextDueUnixMs;
         job.LastUsedUs = context.LogTimeUs;
         return run;
     }
+
+    /// <summary>Returns whether a run replaces an earlier waiting run. Additional runs and reruns are exempt.</summary>
+    private static bool Supersedes(JobRunAttempt run, JobRunAttempt waiting) =>
+        waiting.DueMs < run.DueMs && !run.IsAdditional && waiting.Kind != JobRunKind.Rerun;
 
     /// <summary>
     /// Returns the Unix time at which a run ended, or 0 if it has no result. A result can reach the leader long after
@@ -313,19 +350,23 @@ internal sealed partial class JobTable
         // The job is new, or was restored below feature level 11. Its next registration sets both times.
         if (job is { DueAfterMs: 0, SkippedToMs: 0 })
             return;
+
         // This is the first command for the job since a restore, so no lost entry can have started a later run.
         if (job.DueAfterMs == 0)
             job.UnknownUntilMs = Math.Min(job.UnknownUntilMs, unixMs);
         if (job.SkippedToMs - unixMs > MaxClockSkewMs)
             job.SkippedToMs = BeginningAt(unixMs, firstDueMs);
+
         long dueAfterMs = Math.Max(job.SkippedToMs, job.Started.LastUpTo(unixMs + MaxClockSkewMs));
         long horizonMs = unixMs + MaxClockSkewMs;
         if (context.Level >= FeatureLevels.JobDueTimeLedger && job.Ledger.AlignWithClock(horizonMs, job.Started.LastUpTo(horizonMs), dueAfterMs))
             NoteChange(job, context);
         if (dueAfterMs == job.DueAfterMs)
             return;
+
         if (dueAfterMs < job.DueAfterMs)
             context.Effects.JobsAhead.Add(new JobDueTimeCorrection(job.Name, job.DueAfterMs - unixMs));
+
         SetDueAfter(job, dueAfterMs);
         NoteChange(job, context);
     }

@@ -49,10 +49,13 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         bool isOneMore = !put.Once && session.Jobs?.Contains(put.Name) != true;
         if (isOneMore && session.Jobs?.Count >= MaxFollowed)
             return StoredCommandResult.Rejected(ErrorCode.TooManyJobs);
+
         Job job = Find(put.Name) ?? new Job(context.Index, put.Name) { Owner = session.Owner.IsOperator ? null : session.Owner.Name };
         if (job.Version == 0 && Add(job, session, context) is { } rejected)
             return rejected;
+
         job.LastUsedUs = context.LogTimeUs;
+
         // If the job already exists, for example after a restore, ignore a first due time that is far in the past. That
         // run may already have happened before the group's data was lost.
         long firstDueMs = job.Version == 0 || put.AsOfUnixMs - put.FirstDueUnixMs <= MaxClockSkewMs ? put.FirstDueUnixMs : 0;
@@ -66,8 +69,10 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
                 size.Count(job);
                 return StoredCommandResult.Rejected(ErrorCode.ScheduleReplaced);
             }
+
             ActivateSchedule(job, put, context);
         }
+
         job.IsOnce = put.Once && job.Followers.Count == 0;
         job.NextDueMs = put.NextDueUnixMs;
         if (job.DueAfterMs == 0)
@@ -75,6 +80,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             job.DueAfterMs = job.SkippedToMs = BeginningAt(put.AsOfUnixMs, firstDueMs);
             NoteChange(job, context);
         }
+
         size.Count(job);
         return StoredCommandResult.Done(job.Version);
     }
@@ -84,19 +90,26 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     {
         if (Find(put.Name) is not { } job)
             return StoredCommandResult.Rejected(ErrorCode.JobNotFound);
+
         AlignWithClock(job, put.AsOfUnixMs, firstDueMs: 0, context);
         if (put.Report.ScheduleVersion != job.Version || job.DueAfterMs == 0)
             return StoredCommandResult.Rejected(ErrorCode.ScheduleReplaced);
+
         long accountedMs = job.Ledger.AccountedMs;
         int recorded = job.Ledger.IsStale(put.Report) ? 0 : job.Ledger.Record(put.Report, put.AsOfUnixMs);
         AddLostRuns(job, put.Report, accountedMs, job.Ledger.AccountedMs, context);
-        long queuedMs = put.Report.QueuedDueUnixMs, horizonMs = put.AsOfUnixMs + MaxClockSkewMs;
+
         // Instances whose clocks differ must not keep replacing each other's queued run.
-        bool isQueued = queuedMs > job.DueAfterMs && queuedMs <= horizonMs && (queuedMs > job.Ledger.QueuedMs || job.Ledger.QueuedMs > horizonMs);
+        long queuedMs = put.Report.QueuedDueUnixMs;
+        long horizonMs = put.AsOfUnixMs + MaxClockSkewMs;
+        bool isPlausible = queuedMs > job.DueAfterMs && queuedMs <= horizonMs;
+        bool replacesQueued = queuedMs > job.Ledger.QueuedMs || job.Ledger.QueuedMs > horizonMs;
+        bool isQueued = isPlausible && replacesQueued;
         if (isQueued)
             job.Ledger.QueuedMs = queuedMs;
         if (isQueued || recorded > 0)
             NoteChange(job, context);
+
         size.Count(job);
         return StoredCommandResult.Done(recorded);
     }
@@ -129,6 +142,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         {
             if (followed.Job is not { } job || access.Allows(session.Owner, Permission.Hold, HoldingKind.Lock, job.Name))
                 continue;
+
             Unfollow(session, job, hasExpired: false, context);
             session.Jobs!.Set(new SessionJobEntry(job.Name, Job: null, context.Index));
             context.Effects.JobsFollowed.Add(session.Id);
@@ -154,9 +168,11 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         quotas.Count(job, 1);
         foreach (JobRegistration follower in job.Followers.Values)
             (follower.Session.Jobs ??= new()).Set(new SessionJobEntry(job.Name, job, follower.SinceIndex));
+
         job.PresentFollowers = CountPresent(job);
         if (job.DueUs != long.MaxValue)
             due.Add(job);
+
         size.Count(job);
     }
 
@@ -171,6 +187,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         {
             if (job.DueUs != returnUs)
                 continue;
+
             due.Remove(job);
             job.DueUs = EntryApplyContext.After(newUntilUs, ReturnUs);
             due.Add(job);
@@ -185,6 +202,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             return StoredCommandResult.Exceeds(exceeded);
         if (ByName.Count >= MaxJobs && !MakeRoom())
             return StoredCommandResult.Rejected(ErrorCode.TooManyJobs);
+
         ByName.Add(job.Name, job);
         quotas.Count(job, 1);
         return null;
@@ -207,10 +225,12 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             if (job is { Followers.Count: 0, Run: null, IsPaused: false })
                 unused.Add(job);
         }
+
         Dictionary<string, int> counts = unused.CountBy(job => job.Owner ?? "", StringComparer.Ordinal).ToDictionary(StringComparer.Ordinal);
         Job? first = unused.MinBy(job => (-counts[job.Owner ?? ""], job.AllWaiting.Any(), job.LastUsedUs));
         if (first is not null)
             Remove(first);
+
         return first is not null;
     }
 
@@ -233,6 +253,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             job.Earlier.Add(new PreviousJobSchedule(job.Schedule, job.ScheduleSinceMs, put.AsOfUnixMs));
         if (job.Earlier.Count > RetainedSchedules)
             job.Earlier.RemoveAt(0);
+
         job.Schedule = put.Schedule;
         job.Version = context.Index;
         job.ScheduleSinceMs = put.AsOfUnixMs;
@@ -241,6 +262,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
             job.Replaced.Add(before);
         if (job.Replaced.Count > RetainedSchedules)
             job.Replaced.RemoveAt(0);
+
         job.PresentFollowers = CountPresent(job);
         StopReturn(job);
         NoteChange(job, context);
@@ -250,6 +272,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     {
         if (job.Followers.TryGetValue(session.Id, out JobRegistration? known) && known.Schedule == schedule)
             return;
+
         job.Followers[session.Id] = new JobRegistration(session, schedule, context.Index);
         (session.Jobs ??= new()).Set(new SessionJobEntry(job.Name, job, context.Index));
         job.PresentFollowers += (schedule == job.ScheduleHash ? 1 : 0) - (known?.Schedule == job.ScheduleHash ? 1 : 0);
@@ -264,6 +287,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
         size.Count(job);
         if (follower!.Schedule != job.ScheduleHash)
             return;
+
         job.PresentFollowers--;
         if (hasExpired)
             AwaitReturn(job, context);
@@ -288,6 +312,7 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     {
         if (job.ChangedIndex == context.Index)
             return;
+
         _byChange.Remove(job);
         job.ChangedIndex = context.Index;
         _byChange.Add(job);

@@ -22,6 +22,7 @@ internal sealed class StartedJobRunDueTimes
         int at = _ranges.FindIndex(other => range.FromMs <= other.ToMs);
         if (at >= 0 && _ranges[at].FromMs <= range.FromMs)
             return;
+
         _ranges.Insert(at < 0 ? _ranges.Count : at, range);
         if (_ranges.Count > MaxRanges)
             JoinNearest();
@@ -40,6 +41,7 @@ internal sealed class StartedJobRunDueTimes
             if (range.FromMs <= ms && ms <= range.ToMs)
                 ms = range.ToMs + 1;
         }
+
         return ms;
     }
 
@@ -51,6 +53,7 @@ internal sealed class StartedJobRunDueTimes
             if (GapBefore(i) < GapBefore(nearest))
                 nearest = i;
         }
+
         _ranges[nearest - 1] = new TimeRange(_ranges[nearest - 1].FromMs, _ranges[nearest].ToMs);
         _ranges.RemoveAt(nearest);
     }

@@ -26,6 +26,7 @@ internal static class WaitingRunCanceler
             job.Ledger.Dropped(waiting, SkipReason.Canceled);
             Remember(job, waiting.Due.DueMs);
         }
+
         return canceled.Length;
     }
 

@@ -33,6 +33,7 @@ internal sealed class DeadlockDetector
         Session self = claim.Session!;
         if (claim.IsConcurrent || self.Waits.Count > 0 || self.Holdings.Count == 0)
             return false;
+
         var graph = new DeadlockDetector(level);
         foreach (PerResourceLockClaim part in claim.Parts)
             graph.Follow(part, claim.IsUpgrade ? null : part.Resource.Queue.Last);
@@ -47,9 +48,11 @@ internal sealed class DeadlockDetector
                 return true;
             if (session.Waits.Count != 1 || session.Waits.First!.Value.IsConcurrent)
                 continue;
+
             foreach (PerResourceLockClaim part in session.Waits.First.Value.Parts)
                 Follow(part, part.Place.Previous);
         }
+
         return false;
     }
 
@@ -58,15 +61,18 @@ internal sealed class DeadlockDetector
         // An upgrade waits for all holders except its own session, so its result cannot be shared with other waiters.
         if (part.Claim.IsUpgrade || _askedOf.Add((part.Resource, part.Mode, part.Permits)))
             VisitHolders(part);
+
         // An upgrade request is always at the head of the queue, so no other waiters are ahead of it.
         if (part.Claim.IsUpgrade)
             return;
+
         long walked = _walkedThrough.GetValueOrDefault(part.Resource);
         for (; ahead is not null && (ahead.Value.Claim.IsUpgrade || ahead.Value.Claim.Id > walked); ahead = ahead.Previous)
         {
             if (ahead.Value.Claim.IsUpgrade || ahead.Value.Claim.Id < FirstReservationOf(part.Resource))
                 Reach(ahead.Value.Claim.Session);
         }
+
         _walkedThrough[part.Resource] = Math.Max(walked, part.Claim.Id);
     }
 
@@ -79,8 +85,13 @@ internal sealed class DeadlockDetector
     {
         if (resource.ReservationCount == 0 || _level < FeatureLevels.YieldingReservations)
             return long.MaxValue;
+
         if (!_firstReservations.TryGetValue(resource, out long id))
-            _firstReservations.Add(resource, id = resource.Queue.Select(waiter => waiter.Claim.Reservation).OfType<MultiLockReservation>().First().Id);
+        {
+            id = resource.Queue.Select(waiter => waiter.Claim.Reservation).OfType<MultiLockReservation>().First().Id;
+            _firstReservations.Add(resource, id);
+        }
+
         return id;
     }
 
@@ -106,6 +117,7 @@ internal sealed class DeadlockDetector
             permits ??= [];
             permits[session] = permits.GetValueOrDefault(session) + node.Value.Permits;
         }
+
         for (LinkedListNode<PerResourceLockClaim>? node = first; node is not null; node = node.Next)
         {
             Session? session = node.Value.Claim.Session;

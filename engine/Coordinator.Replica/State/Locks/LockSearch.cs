@@ -52,12 +52,12 @@ internal static class LockSearch
         {
             looks--;
             LockClaim claim = node.Value.Claim;
-            if (Has(claim.Label, text) || Has(claim.Value, text) || Has(claim.TraceId, text)
-                || (claim.Session is { } session && (Has(session.Metadata, text) || Has(session.Owner.Name, text))))
-            {
+            if (Has(claim.Label, text) || Has(claim.Value, text) || Has(claim.TraceId, text))
                 return true;
-            }
+            if (claim.Session is { } session && (Has(session.Metadata, text) || Has(session.Owner.Name, text)))
+                return true;
         }
+
         return false;
     }
 

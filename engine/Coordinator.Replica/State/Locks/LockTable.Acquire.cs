@@ -12,15 +12,18 @@ internal sealed partial class LockTable
         LockClaim claim = CreateClaim(session, acquire, requestId, context);
         if (claim.IsUpgrade && UpgradeRejection(session, claim.Parts[0].Resource) is { } noUpgrade)
             return noUpgrade;
+
         for (int i = 0; i < claim.Parts.Count; i++)
         {
             PerResourceLockClaim part = claim.Parts[i];
+
             // A session can have several grants of a semaphore, but only one grant of a lock.
             if (part.Mode != LockMode.Permits && !claim.IsUpgrade && OwnClaimTo(part, acquire, requestId, context) is { } own)
                 return own;
             if (!part.Resource.IsIdle && part.Resource.Limit != LimitOf(acquire, i))
                 return StoredCommandResult.Rejected(ErrorCode.LimitMismatch);
         }
+
         // An upgrade to a write lock replaces the session's read lock, so it does not count toward the limit of grants
         // per session.
         bool isOneMore = !claim.IsUpgrade || context.Level < FeatureLevels.HoldsApart;
@@ -32,16 +35,19 @@ internal sealed partial class LockTable
             RequestCachedLocks(claim, context);
         if (!isFree && LineRejection(claim, acquire, context) is { } rejected)
             return rejected;
+
         // A lock with a minimum hold time stays blocked even after its session has ended. The per-session limits do not
         // cover such blocked locks, so limit their total number.
         if (claim.AtLeastUs > 0 && _delays.Count >= MaxDelayedResources)
             return StoredCommandResult.Rejected(ErrorCode.ConfigurationFull);
         if (!claim.IsUpgrade && quotas.Binds(context.Caller) && FindExceeded(claim, session.Owner, waits: !isFree) is { } exceeded)
             return StoredCommandResult.Exceeds(exceeded);
+
         for (int i = 0; i < claim.Parts.Count; i++)
             Adopt(claim.Parts[i].Resource, LimitOf(acquire, i));
         if (isFree)
             return Grant(claim, context);
+
         Enqueue(claim, context.LogTimeUs);
         return StoredCommandResult.Queued;
     }
@@ -50,10 +56,15 @@ internal sealed partial class LockTable
     /// Returns whether a request for one lock would wait for an exclusive holder and then for another session. Such a
     /// request gains nothing from being applied before the holder's release.
     /// </summary>
-    public bool WouldQueueBehindWaiter(Session session, AcquireLock acquire) =>
-        acquire is { Kind: HoldingKind.Lock, Also.Count: 0, Upgrade: false }
-        && Find(acquire.Kind, acquire.Name) is { Holders.First.Value.Mode: LockMode.Exclusive, Queue.Count: > 0 } resource
-        && session.FirstHoldingOf(resource) is null && !session.WaitsFor(resource);
+    public bool WouldQueueBehindWaiter(Session session, AcquireLock acquire)
+    {
+        if (acquire is not { Kind: HoldingKind.Lock, Also.Count: 0, Upgrade: false })
+            return false;
+        if (Find(acquire.Kind, acquire.Name) is not { Holders.First.Value.Mode: LockMode.Exclusive, Queue.Count: > 0 } resource)
+            return false;
+
+        return session.FirstHoldingOf(resource) is null && !session.WaitsFor(resource);
+    }
 
     private ExceededQuota? FindExceeded(LockClaim claim, Principal owner, bool waits) =>
         quotas.FindExceeded(owner, ledger => claim.Parts.ForEach(part => ledger.Count(part, waits, 1)));
@@ -81,16 +92,22 @@ internal sealed partial class LockTable
             claim.Parts[0].Mode = LockMode.Upgradeable;
         foreach (AlsoAcquire also in acquire.Also)
             claim.Parts.Add(CreatePart(claim, also.Kind, also.Name, also.Shared, also.Permits));
+
         return claim;
     }
 
     // If the resource does not exist yet, create it but do not add it to the table. It is added only when the acquire
     // request is granted or queued.
-    private PerResourceLockClaim CreatePart(LockClaim claim, HoldingKind kind, string name, bool isShared, int permits) => new(
-        claim,
-        Find(kind, name) ?? new LockResource(kind, name),
-        kind == HoldingKind.Semaphore ? LockMode.Permits : isShared ? LockMode.Shared : LockMode.Exclusive,
-        permits);
+    private PerResourceLockClaim CreatePart(LockClaim claim, HoldingKind kind, string name, bool isShared, int permits)
+    {
+        LockMode mode = kind switch
+        {
+            HoldingKind.Semaphore => LockMode.Permits,
+            _ when isShared => LockMode.Shared,
+            _ => LockMode.Exclusive,
+        };
+        return new(claim, Find(kind, name) ?? new LockResource(kind, name), mode, permits);
+    }
 
     private static int LimitOf(AcquireLock acquire, int part) => part == 0 ? acquire.Limit : acquire.Also[part - 1].Limit;
 
@@ -113,6 +130,7 @@ internal sealed partial class LockTable
             bool isEnough = held.Mode == LockMode.Exclusive || part.Mode == LockMode.Shared;
             return acquire.Reentrant && isEnough ? Reenter(held, acquire, requestId, context) : AlreadyHeld(held);
         }
+
         // Reject the request if the session is already waiting for this lock, because a second request could be granted
         // only after the session itself released the lock. The request cannot be a retry, because retries were already
         // recognized by their request ID.
@@ -123,17 +141,21 @@ internal sealed partial class LockTable
     {
         if (held.Holds >= settings.ReentriesPerHolding)
             return StoredCommandResult.Rejected(ErrorCode.TooManyReentries);
+
         bool isApart = context.Level >= FeatureLevels.HoldsApart;
+
         // Give a reentrant acquisition its own end time only if the client asks for it. Older clients assume that the
         // maximum hold time of the first acquisition applies to all of them.
         long endsUs = context.Level >= FeatureLevels.HoldTimesApart && acquire.OwnEnd ? EndOfHold(acquire.MaxHoldUs, context.LogTimeUs) : 0;
         (held.Reentries ??= []).Add(new ReentrantAcquisition(requestId, isApart && acquire.Shared, endsUs));
         SetEnd(held.Claim);
         size.Count(held.Claim);
+
         // Use the longest lock delay of all reentrant acquisitions. If the holder dies, there is no way to know which
         // of them was in use.
         if (isApart)
             held.Claim.LockDelayUs = Math.Max(held.Claim.LockDelayUs, acquire.LockDelayUs);
+
         return Entered(held, requestId);
     }
 
@@ -160,16 +182,19 @@ internal sealed partial class LockTable
     {
         if (HeldBackUntilUs != 0)
             return false;
+
         foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (!Fits(part))
                 return false;
         }
+
         foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (!claim.IsUpgrade && !PassesQueue(part, context))
                 return false;
         }
+
         return true;
     }
 
@@ -187,11 +212,13 @@ internal sealed partial class LockTable
         // succeeds, because the other session has been asked to release the lock.
         if (acquire.WaitUs == 0 && (acquire.Run is not null || !AwaitsCachedLocks(claim, context)))
             return NotGranted;
+
         foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (part.Resource.Queue.Count >= settings.WaitersPerResource)
                 return StoredCommandResult.Rejected(ErrorCode.TooManyWaiters);
         }
+
         return DeadlockDetector.ClosesCycle(claim, context.Level)
             ? StoredCommandResult.Rejected(ErrorCode.DeadlockDetected)
             : null;
@@ -203,11 +230,12 @@ internal sealed partial class LockTable
             return StoredCommandResult.Rejected(ErrorCode.LockNotHeld);
         if (held.Mode == LockMode.Exclusive)
             return AlreadyHeld(held);
+
         // Reject the upgrade if another reader is already upgrading or holds the upgradeable lock. The two readers
         // would otherwise wait for each other to release.
-        return resource.Queue.First is { Value.Claim.IsUpgrade: true } || (resource.Upgradeable ?? held) != held
-            ? StoredCommandResult.Rejected(ErrorCode.UpgradeInProgress)
-            : null;
+        bool isAnotherUpgrading = resource.Queue.First is { Value.Claim.IsUpgrade: true };
+        bool isUpgradeableHeldByAnother = resource.Upgradeable is { } upgradeable && upgradeable != held;
+        return isAnotherUpgrading || isUpgradeableHeldByAnother ? StoredCommandResult.Rejected(ErrorCode.UpgradeInProgress) : null;
     }
 
     // Replaces the session's read lock with the write lock that it upgraded to. The write lock has a new fencing token
@@ -221,11 +249,13 @@ internal sealed partial class LockTable
         part.Reentries = shared.Reentries;
         if (context.Level >= FeatureLevels.HoldsApart)
             TakeOver(shared, part, context);
+
         upgrade.UpgradedFrom = shared.Claim.Token;
         upgrade.WasUpgradeable = shared.Mode == LockMode.Upgradeable;
         jobs.UpdateToken(part.Resource, shared.Claim.Token, context.Index);
         if (context.Level >= FeatureLevels.TimesOfDay)
             Ended.Add(shared, HoldingEnd.Upgraded, endedBy: "", context);
+
         RemoveHolder(shared);
     }
 
@@ -244,6 +274,7 @@ internal sealed partial class LockTable
             [.. (shared.Reentries ?? []).Select(reentry => reentry with { IsShared = true, EndsUs = reentry.EndsUs == 0 ? endsUs : reentry.EndsUs })];
         if (!shared.IsOwnOver)
             holds.Insert(0, new ReentrantAcquisition(before.RequestId, IsShared: true, endsUs));
+
         int own = upgrade.UpgradedRequestId == 0 ? 0 : holds.FindIndex(hold => hold.RequestId == upgrade.UpgradedRequestId);
         holds.RemoveAt(Math.Max(own, 0));
         upgraded.Reentries = holds.Count == 0 ? null : holds;

@@ -39,6 +39,7 @@ internal sealed partial class LockTable
     {
         if (HeldBackUntilUs != 0)
             return false;
+
         long untilUs = 0;
         foreach (PerResourceLockClaim part in claim.Parts)
         {
@@ -48,8 +49,10 @@ internal sealed partial class LockTable
                 continue;
             if (part.Resource.Holders.First?.Value is not { Claim.IsCacheable: true, ReleaseRequest: { } asked })
                 return false;
+
             untilUs = Math.Max(untilUs, EntryApplyContext.After(asked.SinceUs, CachedLockWaitUs));
         }
+
         claim.DueUs = untilUs;
         return untilUs > context.LogTimeUs;
     }

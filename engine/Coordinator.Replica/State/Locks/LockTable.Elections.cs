@@ -11,6 +11,7 @@ internal sealed partial class LockTable
     {
         if (FindHeld(session, HoldingKind.Election, proclaim.Name, proclaim.Token) is not { } held)
             return StoredCommandResult.Rejected(ErrorCode.LockNotHeld);
+
         held.Claim.Value = proclaim.Value;
         size.Count(held.Claim);
         NoteElection(held.Resource);
@@ -25,12 +26,14 @@ internal sealed partial class LockTable
     {
         if (FindHeld(session, HoldingKind.Election, handOver.Name, handOver.Token) is not { } held)
             return StoredCommandResult.Rejected(ErrorCode.LockNotHeld);
+
         LinkedList<PerResourceLockClaim> line = held.Resource.Queue;
         LinkedListNode<PerResourceLockClaim>? candidate = line.First;
         while (candidate is not null && candidate.Value.Claim.Session!.Id != handOver.ToSessionId)
             candidate = candidate.Next;
         if (candidate is null)
             return StoredCommandResult.Rejected(ErrorCode.CandidateNotFound);
+
         line.Remove(candidate);
         line.AddFirst(candidate);
         EndPart(held, HoldingEnd.HandedOver, context);

@@ -21,6 +21,7 @@ internal sealed partial class LockTable
         LockClaim claim = part.Claim;
         if (context.Level >= FeatureLevels.TimesOfDay)
             Ended.Add(part, end, endedBy, context);
+
         jobs.End(part.Resource, claim.Token, result: null, context);
         RemoveHolder(part);
         if (!isFreeAtOnce)
@@ -29,8 +30,10 @@ internal sealed partial class LockTable
         // because the lock must become free immediately.
         else if (LockDelayTable.IsWithinMinimumHold(claim, context) && part.Resource.Delay is { } delay)
             EndDelay(delay);
+
         Touch(part.Resource);
         NoteElection(part.Resource);
+
         // If the session was waiting to upgrade this read lock, fail that upgrade request, because the session no
         // longer holds the read lock.
         if (part.Mode is LockMode.Shared or LockMode.Upgradeable
@@ -49,11 +52,13 @@ internal sealed partial class LockTable
         quotas.Count(part, waits: false, -1);
         if (part.Resource.Upgradeable == part)
             part.Resource.Upgradeable = null;
+
         claim.Parts.Remove(part);
         if (claim.Session is { } session)
             session.ResourceCount--;
         if (claim.Parts.Count > 0)
             return;
+
         HeldCount--;
         size.Forget(claim);
         claim.Session?.Holdings.Remove(claim.InSession);
@@ -71,6 +76,7 @@ internal sealed partial class LockTable
             ReportHoldingEnded(
                 part, claim.Lease is null ? HoldingEndReason.MaxHoldPassed : HoldingEndReason.LeaseExpired, context);
         }
+
         if (claim.Lease is not null)
             _delays.ApplyLockDelay(claim, context);
         foreach (PerResourceLockClaim part in over)

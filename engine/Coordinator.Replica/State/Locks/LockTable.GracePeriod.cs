@@ -27,7 +27,8 @@ internal sealed partial class LockTable
     /// <summary>Sets both deadlines of the grace period. The value 0 removes a deadline.</summary>
     public void HoldBack(long untilUs, long leasesUntilUs)
     {
-        (HeldBackUntilUs, LeasesHeldBackUntilUs) = (untilUs, leasesUntilUs);
+        HeldBackUntilUs = untilUs;
+        LeasesHeldBackUntilUs = leasesUntilUs;
         due.Remove(_nextGraceDeadline);
         _nextGraceDeadline.DueUs = untilUs == 0 || leasesUntilUs == 0 ? Math.Max(untilUs, leasesUntilUs) : Math.Min(untilUs, leasesUntilUs);
         if (_nextGraceDeadline.DueUs != 0)
@@ -42,10 +43,12 @@ internal sealed partial class LockTable
         // Log time 0 precedes the first stamp, and a deadline of 0 would not serve the waiters.
         if (Recovery is not { } recovery || recovery.Index != report.RecoveryIndex || nowUs == 0)
             return;
+
         GracePeriod remaining = recovery.Add(report);
         long untilUs = Math.Min(HeldBackUntilUs, EntryApplyContext.After(nowUs, remaining.LocksUs));
         if (untilUs < HeldBackUntilUs)
             jobs.ShortenRegistrationDeadline(HeldBackUntilUs, untilUs);
+
         HoldBack(untilUs, Math.Min(LeasesHeldBackUntilUs, EntryApplyContext.After(nowUs, remaining.LeasesUs)));
         EndGraceDeadlines(nowUs);
     }
@@ -68,6 +71,7 @@ internal sealed partial class LockTable
         HoldBack(servesWaiters ? 0 : HeldBackUntilUs, LeasesHeldBackUntilUs <= upToUs ? 0 : LeasesHeldBackUntilUs);
         if (!servesWaiters)
             return;
+
         foreach (BlockSortedMap<string, LockResource, OrdinalKeyComparer> resources in _byKind)
         {
             foreach (LockResource resource in resources.All())

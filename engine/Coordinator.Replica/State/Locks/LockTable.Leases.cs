@@ -20,6 +20,7 @@ internal sealed partial class LockTable
                 ? Renewed(live, Outcome.Granted, owner, context)
                 : StoredCommandResult.Rejected(ErrorCode.RequestMismatch).ToApplyResult();
         }
+
         var claim = new LockClaim(context.Index, session: null)
         {
             Label = acquire.Owner,
@@ -37,6 +38,7 @@ internal sealed partial class LockTable
             return StoredCommandResult.Rejected(ErrorCode.TooManyLeases).ToApplyResult();
         if (quotas.Binds(context.Caller) && FindExceeded(claim, owner, waits: false) is { } exceeded)
             return StoredCommandResult.Exceeds(exceeded).ToApplyResult();
+
         Adopt(part.Resource, limit: 0);
         Leases.Add(claim);
         return WithTtl(claim, Grant(claim, context));
@@ -51,6 +53,7 @@ internal sealed partial class LockTable
     {
         if (FindLease(release.Name, release.LeaseId) is not { } lease)
             return StoredCommandResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
+
         EndHolding(lease, HoldingEnd.Released, context);
         return new StoredCommandResult(ErrorCode.Ok, Outcome.Released, lease.Token).ToApplyResult();
     }
@@ -86,6 +89,7 @@ internal sealed partial class LockTable
         quotas.Count(lease, -1);
         lease.Lease = terms with { Owner = terms.Owner.AfterUseBy(owner) };
         quotas.Count(lease, 1);
+
         // Never move the lease's deadline earlier. A keep-alive batch may already have set a later deadline, because
         // keep-alive batches extend leases without advancing the log time.
         due.Postpone(lease, Math.Max(lease.DueUs, EntryApplyContext.After(context.LogTimeUs, terms.TtlUs)));

@@ -42,6 +42,7 @@ internal sealed partial class LockTable
         long endUs = EndOf(claim);
         if (claim.DueUs == endUs)
             return;
+
         due.Remove(claim);
         claim.DueUs = endUs;
         if (endUs != long.MaxValue)
@@ -59,6 +60,7 @@ internal sealed partial class LockTable
             SetEnd(part.Claim);
             return false;
         }
+
         part.IsOwnOver = true;
         part.Reentries = null;
         return true;

@@ -15,6 +15,7 @@ internal sealed partial class LockTable
             if (!claim.Parts.TrueForAll(part => CanHold(access, session.Owner, part)))
                 EndWait(claim, StoredCommandResult.Rejected(ErrorCode.PermissionDenied), context);
         }
+
         foreach (LockClaim claim in session.HoldingsInOrder())
             EndForbiddenParts(claim, session.Owner, access, context);
     }
@@ -27,6 +28,7 @@ internal sealed partial class LockTable
             if (resource.Holders.First is { } holder)
                 leases.Add(holder.Value.Claim);
         }
+
         foreach (LockClaim lease in leases)
             EndForbiddenParts(lease, lease.Lease!.Owner, access, context);
     }
@@ -37,6 +39,7 @@ internal sealed partial class LockTable
         {
             if (CanHold(access, owner, part))
                 continue;
+
             ReportHoldingEnded(part, HoldingEndReason.Forced, context);
             EndPart(part, HoldingEnd.Revoked, context, isFreeAtOnce: true);
         }

@@ -17,6 +17,7 @@ internal sealed partial class LockTable
             return HasRoom(session.Requests, context);
         if (session.Requests.ReleaseRequestCount < settings.OpenRequestsPerSession)
             return true;
+
         return command.ReleaseLock is { } release
             ? FindReleased(session, release, context, out _) is not null
             : EndsExclusive(session, command.DowngradeLock);
@@ -37,6 +38,7 @@ internal sealed partial class LockTable
         long acquire = AcquireOf(release, context);
         if (FindReleased(session, release, context, out bool isAmbiguous) is not { } held)
             return StoredCommandResult.Rejected(isAmbiguous ? ErrorCode.HoldingAmbiguous : ErrorCode.LockNotHeld);
+
         var released = new StoredCommandResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
         if (release.Unused)
             jobs.TakeBack(held.Resource, held.Claim.Token, context);
@@ -47,12 +49,14 @@ internal sealed partial class LockTable
             EndPart(held, HoldingEnd.Released, context, release.Unused);
             return released;
         }
+
         held.EndHold(acquire, prefersNameless: context.Level >= FeatureLevels.HoldsApart);
         if (IsLeftByAll(held, context))
         {
             EndPart(held, HoldingEnd.Released, context, release.Unused);
             return released;
         }
+
         EndUpgradeOf(held, acquire, context);
         ShareUnlessNeeded(held, context);
         return released with { Holds = held.Holds };
@@ -66,6 +70,7 @@ internal sealed partial class LockTable
     {
         if (FindHeld(session, HoldingKind.Lock, downgrade.Name, downgrade.Token) is not { } held)
             return StoredCommandResult.Rejected(ErrorCode.LockNotHeld);
+
         if (held.Mode == LockMode.Exclusive && (context.Level < FeatureLevels.HoldsApart || downgrade.AcquireRequestId == 0))
         {
             MakeShared(held, context);
@@ -76,6 +81,7 @@ internal sealed partial class LockTable
             held.ShareHold(downgrade.AcquireRequestId);
             ShareUnlessNeeded(held, context);
         }
+
         return StoredCommandResult.Done(held.Claim.Token);
     }
 
@@ -84,11 +90,12 @@ internal sealed partial class LockTable
     /// </summary>
     private void EndUpgradeOf(PerResourceLockClaim held, long acquireRequestId, in EntryApplyContext context)
     {
-        if (acquireRequestId != 0 && held.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
-            && ReferenceEquals(upgrade.Session, held.Claim.Session) && upgrade.UpgradedRequestId == acquireRequestId)
-        {
+        if (acquireRequestId == 0 || held.Resource.Queue.First?.Value.Claim is not { IsUpgrade: true } upgrade)
+            return;
+
+        bool upgradesReleasedLock = ReferenceEquals(upgrade.Session, held.Claim.Session) && upgrade.UpgradedRequestId == acquireRequestId;
+        if (upgradesReleasedLock)
             EndWait(upgrade, StoredCommandResult.Rejected(ErrorCode.LockNotHeld), context);
-        }
     }
 
     /// <summary>
@@ -99,6 +106,7 @@ internal sealed partial class LockTable
     {
         if (context.Level < FeatureLevels.HoldsApart || held.Resource.Kind != HoldingKind.Lock)
             return;
+
         // Only the first acquisition of an upgradeable lock has the right to upgrade. When it is released, the
         // remaining reentrant acquisitions hold an ordinary read lock.
         bool hasLostRight = held is { Mode: LockMode.Upgradeable, IsOwnOver: true };
@@ -131,17 +139,21 @@ internal sealed partial class LockTable
         LockClaim? claim = byRequest
             ? session.FindClaimByRequest(cancel.RequestId)
             : session.FindClaimByEntry(cancel.EntryIndex);
+
         // Treat the acquire request as gone if its acquisition has been released, even if later reentrant acquisitions
         // still hold the lock.
         if (claim is null || claim.Parts.TrueForAll(part => part.IsOwnOver))
             return byRequest ? CancelWithoutClaim(session, cancel, context) : NotWaiting;
+
         if (!claim.IsHolding)
         {
             EndWait(claim, StoredCommandResult.Cancelled(), context);
             return StoredCommandResult.Cancelled();
         }
+
         if (!cancel.ReleaseIfGranted)
             return GrantedThen(claim, context);
+
         StoredCommandResult givenBack = StoredCommandResult.Cancelled(claim.Token);
         if (context.Level >= FeatureLevels.HoldsApart)
             givenBack = givenBack with { Holds = ReleaseCanceled(claim, context) };
@@ -151,6 +163,7 @@ internal sealed partial class LockTable
             MakeShared(claim.Parts[0], context);
         else
             EndHolding(claim, HoldingEnd.Released, context);
+
         session.Requests.Complete(claim.RequestId, givenBack);
         return givenBack;
     }
@@ -159,11 +172,13 @@ internal sealed partial class LockTable
     /// Returns the result that the request had when it was granted. The current state may differ, because one of the
     /// request's resources may have been revoked since.
     /// </summary>
-    private static StoredCommandResult GrantedThen(LockClaim claim, in EntryApplyContext context) =>
-        context.Level >= FeatureLevels.HoldsApart && claim.Session!.Requests.TryGet(claim.RequestId, out RequestResultEntry stored)
-        && stored.Result.Outcome == Outcome.Granted
-            ? stored.Result with { IsCacheable = claim.IsCacheable }
-            : Granted(claim);
+    private static StoredCommandResult GrantedThen(LockClaim claim, in EntryApplyContext context)
+    {
+        if (context.Level < FeatureLevels.HoldsApart || !claim.Session!.Requests.TryGet(claim.RequestId, out RequestResultEntry stored))
+            return Granted(claim);
+
+        return stored.Result.Outcome == Outcome.Granted ? stored.Result with { IsCacheable = claim.IsCacheable } : Granted(claim);
+    }
 
     /// <summary>
     /// Releases the resources that a canceled acquire request was granted. The session's other reentrant acquisitions
@@ -178,6 +193,7 @@ internal sealed partial class LockTable
             ShareUnlessNeeded(claim.Parts[0], context);
             return 0;
         }
+
         PerResourceLockClaim first = claim.Parts[0];
         foreach (PerResourceLockClaim part in claim.Parts.Where(part => !part.IsOwnOver).ToArray())
         {
@@ -188,9 +204,11 @@ internal sealed partial class LockTable
                 EndPart(part, HoldingEnd.Released, context, isFreeAtOnce: true);
                 continue;
             }
+
             EndUpgradeOf(part, claim.RequestId, context);
             ShareUnlessNeeded(part, context);
         }
+
         return first.Holds;
     }
 
@@ -204,10 +222,12 @@ internal sealed partial class LockTable
             ReportHoldingEnded(part, HoldingEndReason.Forced, context);
             EndPart(part, HoldingEnd.Forced, context, isFreeAtOnce: true, caller);
         }
+
         if (held.Count > 0)
             return StoredCommandResult.Done();
         if (context.Level < FeatureLevels.LeastHolds || force.Token != 0 || Find(force.Kind, force.Name)?.Delay is not { } delay)
             return StoredCommandResult.Rejected(ErrorCode.LockNotFound);
+
         audit.Add(RecordOf(force, null, caller, context));
         EndDelay(delay);
         return StoredCommandResult.Done();
@@ -238,6 +258,7 @@ internal sealed partial class LockTable
             RequestFromHolder(part, request.Reason, context);
             jobs.NoteStopRequest(part.Resource, part.Claim.Token, context);
         }
+
         return held.Count == 0 ? StoredCommandResult.Rejected(ErrorCode.LockNotFound) : StoredCommandResult.Done();
     }
 
@@ -280,20 +301,26 @@ internal sealed partial class LockTable
         isAmbiguous = false;
         if (Find(HoldingKind.Semaphore, release.Name) is not { } resource)
             return null;
+
         PerResourceLockClaim? found = null;
         foreach (PerResourceLockClaim part in session.HoldingsOf(resource))
         {
-            if ((release.Token != 0 && release.Token != part.Claim.Token) || (release.Permits != 0 && release.Permits != part.Permits))
+            bool matchesToken = release.Token == 0 || release.Token == part.Claim.Token;
+            bool matchesPermits = release.Permits == 0 || release.Permits == part.Permits;
+            if (!matchesToken || !matchesPermits)
                 continue;
+
             if (acquireRequestId != 0 && acquireRequestId == part.Claim.RequestId)
             {
                 isAmbiguous = false;
                 return part;
             }
+
             isAmbiguous |= found is not null && found.Permits != part.Permits;
             if (found is null || part.Claim.Id < found.Claim.Id)
                 found = part;
         }
+
         return isAmbiguous ? null : found;
     }
 
@@ -305,6 +332,7 @@ internal sealed partial class LockTable
             if (token == 0 || token == node.Value.Claim.Token)
                 held.Add(node.Value);
         }
+
         return held;
     }
 
@@ -315,17 +343,21 @@ internal sealed partial class LockTable
             return CancelReentry(session, entered, cancel, context);
         if (cancel.RequestId < requests.AnsweredBelow)
             return NotWaiting;
+
         if (requests.TryGet(cancel.RequestId, out RequestResultEntry stored))
         {
-            return stored.Fingerprint.Kind != Command.OperationOneofCase.AcquireLock
-                ? StoredCommandResult.Rejected(ErrorCode.RequestMismatch)
-                : stored.Result.Outcome == Outcome.Cancelled ? stored.Result : NotWaiting;
+            if (stored.Fingerprint.Kind != Command.OperationOneofCase.AcquireLock)
+                return StoredCommandResult.Rejected(ErrorCode.RequestMismatch);
+
+            return stored.Result.Outcome == Outcome.Cancelled ? stored.Result : NotWaiting;
         }
+
         // The cancellation arrived before the acquire request that it cancels. Store a canceled result, so that the
         // request is not executed when it arrives. Otherwise, the caller would hold a lock that it believes is
         // canceled, and would never release it (safety rule 16).
         if (!HasRoom(requests, context))
             return StoredCommandResult.Rejected(ErrorCode.TooManyOpenRequests);
+
         requests.Add(new RequestResultEntry(cancel.RequestId, RequestFingerprint.AnyAcquire, StoredCommandResult.Cancelled(), WaitIndex: 0));
         return StoredCommandResult.Cancelled();
     }
@@ -334,6 +366,7 @@ internal sealed partial class LockTable
     {
         if (!cancel.ReleaseIfGranted)
             return Entered(entered, cancel.RequestId);
+
         entered.EndHold(cancel.RequestId, prefersNameless: false);
         bool isEnd = IsLeftByAll(entered, context);
         StoredCommandResult givenBack = StoredCommandResult.Cancelled(entered.Claim.Token) with { Holds = entered.Holds };
@@ -343,6 +376,7 @@ internal sealed partial class LockTable
             EndPart(entered, HoldingEnd.Released, context);
             return givenBack;
         }
+
         EndUpgradeOf(entered, cancel.RequestId, context);
         ShareUnlessNeeded(entered, context);
         return givenBack;

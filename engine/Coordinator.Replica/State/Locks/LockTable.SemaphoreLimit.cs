@@ -13,6 +13,7 @@ internal sealed partial class LockTable
     {
         if (Find(HoldingKind.Semaphore, change.Name) is not { IsIdle: false } semaphore)
             return StoredCommandResult.Rejected(ErrorCode.LockNotFound);
+
         semaphore.Limit = change.Limit;
         LinkedListNode<PerResourceLockClaim>? next = semaphore.Queue.First;
         while (next is { Value: { } part })
@@ -21,6 +22,7 @@ internal sealed partial class LockTable
             if (part.Permits > change.Limit)
                 EndWait(part.Claim, StoredCommandResult.Rejected(ErrorCode.LimitMismatch), context);
         }
+
         Touch(semaphore);
         return StoredCommandResult.Done();
     }

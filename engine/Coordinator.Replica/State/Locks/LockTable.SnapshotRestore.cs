@@ -21,10 +21,12 @@ internal sealed partial class LockTable
                 AddFirstParts(resource.Queue, claims);
             }
         }
+
         // Sorting a copy of the IDs reads each claim once, and not once for each comparison.
         long[] ids = new long[claims.Count];
         for (int i = 0; i < ids.Length; i++)
             ids[i] = claims[i].Id;
+
         ids.AsSpan().Sort(CollectionsMarshal.AsSpan(claims));
         return claims;
     }

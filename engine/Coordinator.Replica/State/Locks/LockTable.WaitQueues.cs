@@ -19,12 +19,15 @@ internal sealed partial class LockTable
             _passing.Remove(claim);
             if (claim.IsHolding || !IsFree(claim, context))
                 continue;
+
             Dequeue(claim);
             ReportWaitEnded(claim, Grant(claim, context), context);
             ServeHeads(context);
         }
+
         foreach (LockResource election in _electionsChanged)
             context.Effects.ElectionsChanged.Add(Describe(election));
+
         _electionsChanged.Clear();
     }
 
@@ -39,6 +42,7 @@ internal sealed partial class LockTable
                 ReportWaitEnded(claim, Grant(claim, context), context);
                 continue;
             }
+
             _touched.Remove(resource);
             if (resource.ReservationCount > 0 && context.Level >= FeatureLevels.YieldingReservations)
                 _passing.UnionWith(resource.Queue.Where(resource.HasRoomFor).Select(part => part.Claim));
@@ -57,6 +61,7 @@ internal sealed partial class LockTable
         {
             if (context.Level < FeatureLevels.YieldingReservations || ahead.Value.Claim.Reservation is not { } reservation)
                 return false;
+
             // The requesting session already blocks this waiter, and therefore also blocks every waiter behind it. The
             // session can overtake all of these waiters.
             if (reservation.IsBehind(part.Claim.Session!))
@@ -64,6 +69,7 @@ internal sealed partial class LockTable
             if (reservation.IsInForce(context))
                 return false;
         }
+
         return true;
     }
 
@@ -72,11 +78,13 @@ internal sealed partial class LockTable
         due.Remove(reservation);
         reservation.Yield(context);
         Schedule(reservation);
+
         // Below this feature level, do not reevaluate the resources' queues. Reevaluating them could change the order
         // of this entry's grants. The state hash covers that order, so replicas that run an earlier version would
         // compute a different hash.
         if (context.Level < FeatureLevels.YieldingReservations)
             return;
+
         foreach (PerResourceLockClaim part in reservation.Claim.Parts)
             Touch(part.Resource);
     }
@@ -92,11 +100,13 @@ internal sealed partial class LockTable
     {
         if (HeldBackUntilUs != 0)
             return false;
+
         foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (!ReferenceEquals(part.Resource.Queue.First, part.Place) || !part.Resource.HasRoomFor(part))
                 return false;
         }
+
         return true;
     }
 
@@ -104,6 +114,7 @@ internal sealed partial class LockTable
     {
         WaitingCount++;
         size.Count(claim);
+
         // A multi-resource request periodically lets other requests overtake it. Create that schedule even at feature
         // levels that ignore it, so that a feature level upgrade does not have to update waiting requests.
         if (claim.Parts.Count > 1)
@@ -112,14 +123,17 @@ internal sealed partial class LockTable
             claim.Parts.ForEach(part => part.Resource.ReservationCount++);
             Schedule(claim.Reservation);
         }
+
         foreach (PerResourceLockClaim part in claim.Parts)
         {
             if (claim.IsUpgrade)
                 part.Resource.Queue.AddFirst(part.Place);
             else
                 part.Resource.Queue.AddLast(part.Place);
+
             quotas.Count(part, waits: true, 1);
         }
+
         claim.Session!.Waits.AddLast(claim.InSession);
         claim.Session.ResourceCount += claim.Parts.Count;
         if (claim.DueUs != long.MaxValue)
@@ -136,12 +150,14 @@ internal sealed partial class LockTable
             claim.Parts.ForEach(part => part.Resource.ReservationCount--);
             due.Remove(reservation);
         }
+
         foreach (PerResourceLockClaim part in claim.Parts)
         {
             part.Resource.Queue.Remove(part.Place);
             quotas.Count(part, waits: true, -1);
             Touch(part.Resource);
         }
+
         claim.Session!.Waits.Remove(claim.InSession);
         claim.Session.ResourceCount -= claim.Parts.Count;
         due.Remove(claim);

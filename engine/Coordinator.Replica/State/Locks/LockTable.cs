@@ -80,6 +80,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
         {
             if (reason == SessionEndReason.Expired)
                 _delays.ApplyLockDelay(holding, context);
+
             EndHolding(holding, HowEnded(reason), context);
         }
     }
@@ -96,6 +97,7 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
         Activity.Record(claim, isGranted: true, context);
         if (claim.IsUpgrade)
             ReplaceUpgraded(claim, context);
+
         claim.Token = context.Index;
         claim.IsCacheable &= claim.Parts[0].Resource.Queue.Count == 0;
         claim.SinceUs = context.LogTimeUs;
@@ -112,8 +114,10 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
                 throw new InvalidOperationException(
                     $"Entry {context.Index} must not grant {resource.Kind} '{resource.Name}' after token {resource.LastToken} (rule 18).");
             }
+
             part.Floor = resource.Holders.First is { } first ? first.Value.Claim.Token : claim.Token;
         }
+
         Hold(claim);
         return Granted(claim);
     }
@@ -131,13 +135,16 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
             quotas.Count(part, waits: false, 1);
             if (part.Mode == LockMode.Upgradeable)
                 resource.Upgradeable = part;
+
             NoteElection(resource);
         }
+
         if (claim.Session is { } session)
         {
             session.Holdings.AddLast(claim.InSession);
             session.ResourceCount += claim.Parts.Count;
         }
+
         if (claim.Lease is not null || claim.DueUs != long.MaxValue)
             due.Add(claim);
     }

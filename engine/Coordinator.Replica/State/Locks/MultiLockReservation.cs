@@ -53,6 +53,7 @@ internal sealed class MultiLockReservation : ExpiringItem
             if (session.HoldingsOf(part.Resource).Any(held => IsEarlier(held.Claim)))
                 return true;
         }
+
         return session.Waits.TakeWhile(IsEarlier).Any(wait => wait.Parts.Exists(part => Claim.Parts.Exists(own => own.Resource == part.Resource)));
     }
 

@@ -34,6 +34,7 @@ internal sealed class RecoveryClockHistory(long index, GracePeriod period)
                 DatabaseUnixUs = Next("a database's time"),
             });
         }
+
         return history;
 
         long Next(string field) => reader.Int64(field, 0, long.MaxValue);
@@ -65,8 +66,10 @@ internal sealed class RecoveryClockHistory(long index, GracePeriod period)
         {
             if (_reports.Count == MaxReports)
                 _reports.RemoveAt(0);
+
             _reports.Add(report);
         }
+
         return new GracePeriod(Math.Max(0, period.LocksUs - elapsedUs), Math.Max(0, period.LeasesUs - elapsedUs));
     }
 
@@ -76,6 +79,7 @@ internal sealed class RecoveryClockHistory(long index, GracePeriod period)
         long databaseUs = to.DatabaseUnixUs - from.DatabaseUnixUs;
         if (from.BootId != 0 && from.BootId == to.BootId)
             return Math.Min(databaseUs, to.MonotonicUs - from.MonotonicUs);
+
         return from.HostUnixUs == 0 || to.HostUnixUs == 0
             ? 0
             : Math.Max(0, Math.Min(databaseUs, to.HostUnixUs - from.HostUnixUs)) - (CoordinationState.ClocksDifferMs * 1000);

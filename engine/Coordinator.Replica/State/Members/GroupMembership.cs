@@ -36,6 +36,7 @@ public sealed record GroupMembership
             if (peer.Id == id)
                 return peer;
         }
+
         return null;
     }
 

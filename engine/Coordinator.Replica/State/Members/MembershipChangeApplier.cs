@@ -33,21 +33,25 @@ internal static class MembershipChangeApplier
         {
             if (IsAlreadyApplied(membership, one))
                 continue;
+
             isSo = false;
             if (Problem(membership, one, next) is { } problem)
                 return (null, StoredCommandResult.Rejected(problem.Code), problem.Message);
+
             if (one.Add is { } add)
             {
                 peers.Add(new PeerRecord(new PeerId(add.PeerId), new Guid(add.StorageId.Span, bigEndian: true), add.Silo));
                 next = new PeerId(add.PeerId + 1);
             }
         }
+
         if (isSo)
             return (null, Done, null);
         if (membership.ConfState.VotersOutgoing.Count > 0)
             return (null, StoredCommandResult.Rejected(ErrorCode.PeerChangeInProgress), null);
         if (membership.ConfState.TryApply(ToConfChange(change), out string? rejection) is not { } confState)
             return (null, StoredCommandResult.Rejected(ErrorCode.PeerChangeRefused), $"The membership change is not valid for the current peers: {rejection}.");
+
         return (Listed(membership with { ConfState = confState, Peers = peers, NextPeerId = next }), Done, null);
     }
 

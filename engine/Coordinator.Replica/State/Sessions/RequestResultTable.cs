@@ -137,22 +137,29 @@ internal sealed class RequestResultTable
     {
         if (answeredBelow <= AnsweredBelow)
             return;
+
         AnsweredBelow = answeredBelow;
         int forgotten = 0;
         while (forgotten < Count && _items[_start + forgotten].RequestId < answeredBelow)
         {
             if (_items[_start + forgotten].Fingerprint.IsReleaseOrDowngrade)
                 ReleaseRequestCount--;
+
             Hash -= _items[_start + forgotten++].Hash();
         }
+
         _start += forgotten;
         Count -= forgotten;
         _size?.CountRequests(-forgotten);
         if (Count > 0)
             return;
+
         _start = 0;
         if (_items.Length > MaxKeptCapacity || _isShared)
-            (_items, _isShared) = ([], false);
+        {
+            _items = [];
+            _isShared = false;
+        }
     }
 
     public bool TryGet(long requestId, out RequestResultEntry stored)
@@ -167,10 +174,12 @@ internal sealed class RequestResultTable
         int slot = ~Find(request.RequestId);
         if (slot < 0 || request.RequestId < AnsweredBelow)
             throw new InvalidOperationException($"Request {request.RequestId} already has a result.");
+
         if (_start + Count == _items.Length)
             MakeRoom();
         if (slot < Count)
             EndSharing();
+
         Items[slot..].CopyTo(_items.AsSpan(_start + slot + 1));
         _items[_start + slot] = request;
         Count++;
@@ -188,6 +197,7 @@ internal sealed class RequestResultTable
         int slot = Find(requestId);
         if (slot < 0)
             return;
+
         EndSharing();
         RequestResultEntry waiting = _items[_start + slot], completed = waiting with { Result = result, WaitIndex = 0 };
         _items[_start + slot] = completed;
@@ -197,14 +207,18 @@ internal sealed class RequestResultTable
     private void EndSharing()
     {
         if (_isShared)
-            (_items, _isShared) = ([.. _items], false);
+        {
+            _items = [.. _items];
+            _isShared = false;
+        }
     }
 
     private void MakeRoom()
     {
         RequestResultEntry[] roomy = _start > _items.Length / 2 && !_isShared ? _items : new RequestResultEntry[Math.Max(4, _items.Length * 2)];
         Items.CopyTo(roomy);
-        (_items, _isShared) = (roomy, false);
+        _items = roomy;
+        _isShared = false;
         _start = 0;
     }
 
@@ -215,17 +229,20 @@ internal sealed class RequestResultTable
         int high = Count - 1;
         if (high >= 0 && _items[_start + high].RequestId < requestId)
             return ~Count;
+
         while (low <= high)
         {
             int middle = (low + high) >>> 1;
             long found = _items[_start + middle].RequestId;
             if (found == requestId)
                 return middle;
+
             if (found < requestId)
                 low = middle + 1;
             else
                 high = middle - 1;
         }
+
         return ~low;
     }
 }

@@ -42,10 +42,13 @@ internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, Quo
             // The caller recognizes another request's session by its TTL, and must not keep that session alive.
             if (create.ProvisionalTtlUs == 0 || create.TtlUs == live.FullTtlUs)
                 KeepAlive(live, context.LogTimeUs);
+
             return Created(live);
         }
+
         if (Count >= settings.SessionsMax)
             return new CommandResult { Error = ErrorCode.TooManySessions };
+
         (long ttlUs, long grantTtlUs) = create.ProvisionalTtlUs == 0 ? (create.TtlUs, 0) : (create.ProvisionalTtlUs, create.TtlUs);
         var session = new Session(context.Index)
         {
@@ -70,6 +73,7 @@ internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, Quo
     {
         if (session.GrantTtlUs == 0 || session.FindClaimByRequest(requestId) is not { IsHolding: true })
             return 0;
+
         session.TtlUs = session.GrantTtlUs;
         KeepAlive(session, nowUs);
         return session.TtlUs;

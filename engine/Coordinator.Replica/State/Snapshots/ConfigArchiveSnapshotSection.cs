@@ -67,23 +67,38 @@ internal static class ConfigArchiveSnapshotSection
     {
         if (state.FeatureLevel < FeatureLevels.SettingsArchive)
             return;
+
         ConfigArchive archive = state.Config.Archive;
+
         // The end of each key's latest version. The dictionary is used only for lookups, so its order does not matter.
         var ends = new Dictionary<string, long>(StringComparer.Ordinal);
         ArchivedConfigVersion? version = null;
         for (int left = reader.Count("the number of archived versions", archive.IsEnabled ? int.MaxValue : 0); left > 0; left--)
         {
             version = ReadVersion(state, version, reader);
-            bool follows = version.Kind == ArchivedConfigVersionKind.LostPrefix
-                ? !archive.Versions.Namespaces.TryGet(ConfigNamespaceArchiveUsage.NameOf(version.Key), out ConfigNamespaceArchiveUsage? space)
-                    || space.Lost is null
-                : !ends.TryGetValue(version.Key, out long end) || (version.Record is not null && end <= version.Start.Revision);
-            if (!follows)
+            if (Overlaps(version, archive, ends))
                 reader.Fail($"the archived versions of '{version.Key}' overlap.");
             if (version.Kind != ArchivedConfigVersionKind.LostPrefix)
                 ends[version.Key] = version.End.Revision;
+
             archive.Versions.Add(version);
         }
+    }
+
+    /// <summary>Returns whether a version conflicts with those that were read before it.</summary>
+    private static bool Overlaps(ArchivedConfigVersion version, ConfigArchive archive, Dictionary<string, long> ends)
+    {
+        // A namespace has at most one record of lost versions.
+        if (version.Kind == ArchivedConfigVersionKind.LostPrefix)
+        {
+            string name = ConfigNamespaceArchiveUsage.NameOf(version.Key);
+            return archive.Versions.Namespaces.TryGet(name, out ConfigNamespaceArchiveUsage? space) && space.Lost is not null;
+        }
+
+        if (!ends.TryGetValue(version.Key, out long previousEnd))
+            return false;
+
+        return version.Record is null || version.Start.Revision < previousEnd;
     }
 
     private static ArchivedConfigVersion ReadVersion(CoordinationState state, ArchivedConfigVersion? previous, SnapshotReader reader)

@@ -122,9 +122,11 @@ public sealed class FrozenState
         {
             while (WriteBeginning(writer, ref written, at))
                 yield return false;
+
             SessionSnapshotSection.Write(results.Span, writer);
             yield return false;
         }
+
         foreach ((int at, IReadOnlyList<Action<SnapshotWriter>> pieces) in _lists.Append((_beginning.WrittenCount, [])))
         {
             while (WriteBeginning(writer, ref written, at))
@@ -135,12 +137,14 @@ public sealed class FrozenState
                 yield return false;
             }
         }
+
         BlockSortedMap<string, ConfigRecord, OrdinalKeyComparer>.Cursor records = _records.All();
         while (records.MoveNext())
         {
             ConfigSnapshotSection.Write(records.Key, records.Current, _level, writer);
             yield return false;
         }
+
         // A reader can skip the keys if another replica has parsed them.
         writer.ForgetRepeatedTexts();
         writer.Int32(_changes.Count);
@@ -149,6 +153,7 @@ public sealed class FrozenState
             ConfigWatchBufferSnapshotSection.Write(_changes[i], _level, writer);
             yield return false;
         }
+
         if (_level >= FeatureLevels.SettingsArchive)
             writer.Int32(_archived.Length);
         foreach (ArchivedConfigVersion version in _archived)
@@ -156,10 +161,12 @@ public sealed class FrozenState
             ConfigArchiveSnapshotSection.Write(version, _level, writer);
             yield return false;
         }
+
         // Damaged memory in a shared record would reach the snapshots of all peers, where no comparison could find it
         // (safety rule 9). The peer stops instead, and its storage stays intact.
         if (!writer.OnlyCounts && _sharedHash is { } expected && expected != HashConfiguration())
             throw new InvalidOperationException($"The settings at index {Index} were damaged in memory. Check this machine's memory, and restart the server.");
+
         writer.Finish();
         yield return true;
     }
@@ -175,6 +182,7 @@ public sealed class FrozenState
             hash += change.Copy().Hash();
         foreach (ArchivedConfigVersion old in _archived)
             hash += new ArchivedConfigVersion(old.Kind, old.Key, old.Record, old.Start, old.End, old.EndLogTimeUs, old.Authors).Hash;
+
         return hash;
     }
 

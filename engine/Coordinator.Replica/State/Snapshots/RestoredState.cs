@@ -39,6 +39,7 @@ public static class RestoredState
         CoordinationState saved, GroupMembership membership, long start, Term term, GracePeriod grace, bool keepsHistory)
     {
         CoordinationState state = Create(saved, membership, start, term, grace, keepsHistory);
+
         // The period of an operator's restore counts only log time, also if a recovery interrupts it (safety rule 34).
         bool continuesRestore = saved.Holdings.Recovery is null && GracePeriod.RemainingIn(saved).LongestUs > 0;
         if (state.FeatureLevel >= FeatureLevels.GracePeriodCredit && !continuesRestore)
@@ -52,6 +53,7 @@ public static class RestoredState
         ArgumentNullException.ThrowIfNull(saved);
         ArgumentNullException.ThrowIfNull(membership);
         ArgumentOutOfRangeException.ThrowIfNegative(grace.LocksUs, "holdBackUs");
+
         // The snapshots of earlier levels store one deadline, which must cover all grants.
         if (saved.FeatureLevel < FeatureLevels.LeaseGracePeriod)
             grace = GracePeriod.ForAll(grace.LongestUs);
@@ -60,6 +62,7 @@ public static class RestoredState
             throw new ArgumentOutOfRangeException(
                 nameof(start), start, $"The value must be between {Math.Max(saved.AppliedIndex, saved.Revision) + 1} and {StartMax}.");
         }
+
         var state = new CoordinationState(saved.Settings, membership, new InitialStateValues
         {
             Index = start,
@@ -79,23 +82,28 @@ public static class RestoredState
             if (records.Current.SessionId == 0 || keepsHistory)
                 state.Config.Restore(records.Key, records.Current);
         }
+
         state.Config.Archive.CopyFrom(saved.Config.Archive);
         if (keepsHistory)
             ContinueHistory(saved, state.Config);
         else if (saved.Config.Archive.IsEnabled)
             ArchiveHistory(saved, state.Config);
+
         state.ForcedReleases.StartAt(saved.ForcedReleases.FirstNumber);
         foreach (ForcedReleaseRecord record in saved.ForcedReleases.Records)
             state.ForcedReleases.Add(record);
+
         // The access policy and tokens belong to the data, so they are restored with it.
         state.Access.Replace(saved.Access.Policy);
         foreach (StoredAccessToken token in saved.AccessTokens.ById.All())
             state.AccessTokens.Add(token);
+
         state.Audit.StartAt(saved.Audit.NextNumber, saved.Audit.LastHash);
         foreach (AuditEntry entry in saved.Audit.Entries)
             state.Audit.Restore(entry);
         if (saved.FeatureLevel >= FeatureLevels.TimesOfDay)
             state.Holdings.TakeEnded(saved.Holdings, saved.UnixMs, saved.LogTimeUs);
+
         // The first index is at least the time of the restore in microseconds. If the history is kept, no entry was
         // lost.
         long? lostUntilMs = keepsHistory ? null : Math.Min(start / 1000, Contracts.AccessRules.UnixMsMax);

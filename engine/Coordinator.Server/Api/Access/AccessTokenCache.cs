@@ -120,12 +120,21 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
         TokenLookupThrottle? sender = stranger is null ? null : _wrong.SenderAt(stranger);
         bool isCurrent = tokens.IsCurrentHere;
         bool isOneOfMany = sender?.TryCount() == false;
-        QueryAnswer? here = isCurrent || (isOneOfMany && tokens.HasReplica) ? await RequestAsync(hash, serializable: true, CancellationToken.None) : null;
-        QueryAnswer response = isCurrent && here is { Error: not ErrorCode.TokenNotFound } ? here
-            : isOneOfMany && here is not { AccessTokens.Count: > 0 } ? await sender!.EnqueueLookupAsync(AskQuorumAsync)
-            : await AskQuorumAsync();
+
+        bool readsLocally = isCurrent || (isOneOfMany && tokens.HasReplica);
+        QueryAnswer? here = readsLocally ? await RequestAsync(hash, serializable: true, CancellationToken.None) : null;
+
+        QueryAnswer response;
+        if (isCurrent && here is { Error: not ErrorCode.TokenNotFound })
+            response = here;
+        else if (isOneOfMany && here is not { AccessTokens.Count: > 0 })
+            response = await sender!.EnqueueLookupAsync(AskQuorumAsync);
+        else
+            response = await AskQuorumAsync();
+
         if (!isOneOfMany && response.AccessTokens.Count > 0)
             sender?.TakeBack();
+
         return response;
 
         Task<QueryAnswer> AskQuorumAsync() =>

@@ -31,10 +31,16 @@ internal static class AllowListParser
 
     /// <summary>Parses an entry of AllowedOrigins.</summary>
     /// <returns>The normalized origin, or null if the entry is not a valid Origin header value.</returns>
-    public static string? ParseOrigin(string text) => text is Any or "null" ? text
-        : text.Contains("://", StringComparison.Ordinal) && Parse(text) is { AbsolutePath: "/" or "", UserInfo: "", Query: "", Fragment: "" } uri
-            ? $"{uri.Scheme}://{uri.IdnHost}{(uri.IsDefaultPort ? "" : $":{uri.Port}")}"
-            : null;
+    public static string? ParseOrigin(string text)
+    {
+        if (text is Any or "null")
+            return text;
+        if (!text.Contains("://", StringComparison.Ordinal) || Parse(text) is not { AbsolutePath: "/" or "", UserInfo: "", Query: "", Fragment: "" } uri)
+            return null;
+
+        string port = uri.IsDefaultPort ? "" : $":{uri.Port}";
+        return $"{uri.Scheme}://{uri.IdnHost}{port}";
+    }
 
     private static Uri? Parse(string text) =>
         Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && uri.Host.Length > 0 && !uri.Host.Contains('*', StringComparison.Ordinal) ? uri : null;

@@ -35,10 +35,12 @@ internal sealed class Authenticator(
             await ProblemDetailsWriter.WriteAsync(context, error, message);
             return;
         }
+
         // The Admitted flag prevents a caller from administering the cluster until an access policy is enabled. Set the
         // flag only if an operator exists, because otherwise no caller could install the first policy.
         caller.Identity.Admitted = options.RequireAuthentication && HasOperator && !caller.Identity.Operator;
         caller.IsReadOnly = context.Features.Get<Caller>() is { IsReadOnly: true };
+
         // A GET request changes nothing, and the changes on a WebSocket belong to sessions.
         caller.Client = HttpMethods.IsGet(context.Request.Method) ? "" : Caller.ClientOf(context.Request);
         context.Features.Set(caller);
@@ -49,15 +51,20 @@ internal sealed class Authenticator(
     {
         if (trustsApplication && ClientApiServiceResolver.CallerOf(context) is { Identity.Name.Length: > 0 } known)
             return (known, ErrorCode.Ok, "");
+
         if (context.Request.Headers.Authorization is not { Count: > 0 } header)
         {
             Caller caller = Caller.Of(context);
-            return options.RequireAuthentication && caller.Identity.Name.Length == 0 && !AllowsAnonymous(context)
-                ? (null, ErrorCode.Unauthenticated, "")
-                : (caller, ErrorCode.Ok, "");
+            bool needsIdentity = options.RequireAuthentication && caller.Identity.Name.Length == 0;
+            if (needsIdentity && !AllowsAnonymous(context))
+                return (null, ErrorCode.Unauthenticated, "");
+
+            return (caller, ErrorCode.Ok, "");
         }
+
         if (header is not [{ } text] || !text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
             return Reject("The Authorization header contains no access token. Use the format \"Bearer TOKEN\".");
+
         return await FindAsync(text[Scheme.Length..].Trim(), Caller.AddressOf(context), context.RequestAborted);
     }
 
@@ -68,15 +75,18 @@ internal sealed class Authenticator(
             Identity known = new() { Name = "operator", Address = address, Operator = true };
             return (new Caller(known, _ => Task.FromResult(IsOperatorToken(token))), ErrorCode.Ok, "");
         }
+
         if (_jwt is not null && JwtAuthenticator.IsJwt(token))
             return await _jwt.ReadAsync(token, address, abandoned);
         if (!token.StartsWith(AccessTokenCache.Prefix, StringComparison.Ordinal))
             return Reject($"The credential is not a Coordinator access token. Access tokens begin with \"{AccessTokenCache.Prefix}\".");
+
         (AccessTokenInfo? found, ErrorCode error) = await tokens.FindAsync(token, address, abandoned);
         if (error != ErrorCode.Ok)
             return (null, error, "The access token cannot be verified right now. Try again later.");
         if (found is null)
             return Reject("The access token is invalid, has expired or was revoked.");
+
         Identity identity = new() { Name = found.Identity, Groups = { found.Groups }, Address = address };
         return (new Caller(identity, cancelled => tokens.IsStillValidAsync(token, cancelled)), ErrorCode.Ok, "");
     }

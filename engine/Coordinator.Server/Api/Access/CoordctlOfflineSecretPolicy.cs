@@ -21,9 +21,16 @@ internal sealed record CoordctlOfflineSecretPolicy(IReadOnlyList<ReadOnlyMemory<
     public bool IsKeyInUse { get; private init; }
 
     /// <summary>Rejects the read of an encrypted value without a key, unless the command only copies it.</summary>
-    public (ErrorCode Code, string Message)? CheckRead(string key) => CopiesCiphertext && !(ReadsRollouts && ReleaseNames.IsRelease(key))
-        ? null
-        : (ErrorCode.InvalidRequest, $"{(ReleaseNames.IsRelease(key) ? "The record of the rollout" : $"The value of {key}")} is encrypted. {Advice}");
+    public (ErrorCode Code, string Message)? CheckRead(string key)
+    {
+        bool isRollout = ReleaseNames.IsRelease(key);
+        bool isParsed = ReadsRollouts && isRollout;
+        if (CopiesCiphertext && !isParsed)
+            return null;
+
+        string subject = isRollout ? "The record of the rollout" : $"The value of {key}";
+        return (ErrorCode.InvalidRequest, $"{subject} is encrypted. {Advice}");
+    }
 
     /// <summary>Creates the options for serving a stored state.</summary>
     /// <exception cref="ArgumentException">The keys belong to another application.</exception>

@@ -44,11 +44,20 @@ internal sealed class EffectiveSecretOptions
     public IReadOnlyList<string> CheckedPrefixes => CheckedPrefixesInCode ?? Active?.CheckedPrefixes ?? [];
 
     /// <summary>Returns the steps that encrypt secrets that are stored as plaintext.</summary>
-    public string RemedyFor(IEnumerable<string> keys, int level) => DecryptionKeys.Count == 0
-        ? $"{(Configured?.Problem is null ? "Set" : "Correct the unusable")} Coordinator:Secrets:KeyFile, restart, and write each secret again."
-        : Pending is null && (level >= FeatureLevels.SecretSpellings || keys.All(key => SecretValueProtector.BeginsWithAny(key, Prefixes)))
+    public string RemedyFor(IEnumerable<string> keys, int level)
+    {
+        if (DecryptionKeys.Count == 0)
+        {
+            string action = Configured?.Problem is null ? "Set" : "Correct the unusable";
+            return $"{action} Coordinator:Secrets:KeyFile, restart, and write each secret again.";
+        }
+
+        bool isEncryptionActive = Pending is null
+            && (level >= FeatureLevels.SecretSpellings || keys.All(key => SecretValueProtector.BeginsWithAny(key, Prefixes)));
+        return isEncryptionActive
             ? "Write each secret again to encrypt it."
             : "Run coordctl confirm-upgrade to start the encryption, and write each secret again.";
+    }
 
     private ConfiguredSecretOptions? Active => Configured is { IsActive: true } active ? active : null;
 
@@ -57,12 +66,14 @@ internal sealed class EffectiveSecretOptions
     {
         if (configuration is null || Configured is not null)
             return;
+
         ConfiguredSecretOptions read = new(new SettingReader(configuration.GetSection("Coordinator")));
-        if ((KeysInCode is null && (read.KeyFile ?? read.Problem) is not null) || (PrefixesInCode is null && read.SecretPrefixes.Count > 0)
-            || (CheckedPrefixesInCode is null && read.CheckedPrefixes.Count > 0))
-        {
+        bool addsKeys = KeysInCode is null && (read.KeyFile is not null || read.Problem is not null);
+        bool addsPrefixes = PrefixesInCode is null && read.SecretPrefixes.Count > 0;
+        bool addsCheckedPrefixes = CheckedPrefixesInCode is null && read.CheckedPrefixes.Count > 0;
+        if (addsKeys || addsPrefixes || addsCheckedPrefixes)
             Configured = read;
-        }
+
         // Keys in code already encrypt the default prefix, which a formerly ignored option must not end.
         if (read.SecretPrefixes.Count > 0)
             _configuredPrefixes = KeysInCode is null ? read.SecretPrefixes : [.. read.SecretPrefixes.Union(DefaultPrefixes)];

@@ -76,9 +76,11 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         new() { Prefixes = { Prefixes }, KeyId = Keys is [var own, ..] ? own.Id : others() is [var other, ..] ? other.Key : Options?.MissingKeyId ?? 0 };
 
     /// <summary>Returns whether a command can write or delete a key under one of the prefixes.</summary>
-    public static bool Affects(Command command, IReadOnlyList<string> some) =>
-        Overlaps(command.PutConfig?.Key ?? command.DeleteConfig?.Key ?? command.RollBackConfig?.Prefix, some)
-        || (command.Transaction is { } all && Affects(all, some));
+    public static bool Affects(Command command, IReadOnlyList<string> some)
+    {
+        string? written = command.PutConfig?.Key ?? command.DeleteConfig?.Key ?? command.RollBackConfig?.Prefix;
+        return Overlaps(written, some) || (command.Transaction is { } transaction && Affects(transaction, some));
+    }
 
     private static bool Affects(Transaction all, IReadOnlyList<string> some) =>
         all.Then.Concat(all.Else).Any(one => Overlaps(one.Put?.Key ?? one.Delete?.Key ?? one.DeletePrefix?.Prefix, some));
@@ -158,11 +160,17 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         _ => null,
     };
 
-    private string? FindUnencrypted(PutConfig put) => SecretKey.IsEncrypted(put.Value.Span) ? null
-        : IsDeclared(put.Key, put.Value.Span) ? put.Key
-        : ReleaseNames.IsRelease(put.Key) && StoredRollout.Read(put.Key, put.Value.Span) is { State: RolloutState.Out } rollout
-            ? rollout.Changes.FirstOrDefault(change => change.After is not null && IsDeclared(change.Key, change.After.ToBytes()))?.Key
-        : null;
+    private string? FindUnencrypted(PutConfig put)
+    {
+        if (SecretKey.IsEncrypted(put.Value.Span))
+            return null;
+        if (IsDeclared(put.Key, put.Value.Span))
+            return put.Key;
+        if (!ReleaseNames.IsRelease(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { State: RolloutState.Out } rollout)
+            return null;
+
+        return rollout.Changes.FirstOrDefault(change => change.After is not null && IsDeclared(change.Key, change.After.ToBytes()))?.Key;
+    }
 
     public bool IsSecret(string key) => Keys.Count > 0 && IsBelowPrefix(key);
 
@@ -274,19 +282,34 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     private static IEnumerable<PutConfig> PutsOf(RepeatedField<ConfigOperation> operations) =>
         operations.Where(operation => operation.OperationCase == ConfigOperation.OperationOneofCase.Put).Select(operation => operation.Put);
 
-    // Plaintext that looks encrypted must be encrypted too. Otherwise, a read would mistake it for a corrupt secret.
-    private bool MustEncrypt(PutConfig put) =>
-        HasPrefix(put.Key) || (IsBelowPrefix(put.Key) && RecordMightHaveSecrets(put)) || SecretKey.IsEncrypted(put.Value.Span)
-        || (Level >= FeatureLevels.SecretSpellings && DefinesSecret(put.Key, put.Value.Span));
+    private bool MustEncrypt(PutConfig put)
+    {
+        if (HasPrefix(put.Key))
+            return true;
+        if (IsBelowPrefix(put.Key) && RecordMightHaveSecrets(put))
+            return true;
+
+        // Plaintext that looks encrypted must be encrypted too, or a read would mistake it for a corrupt secret.
+        if (SecretKey.IsEncrypted(put.Value.Span))
+            return true;
+
+        return Level >= FeatureLevels.SecretSpellings && DefinesSecret(put.Key, put.Value.Span);
+    }
 
     /// <summary>
     /// Returns whether a put writes rollout data that might contain a secret. Other records stay plaintext, so that a
     /// rollout can be dropped without the key. The reason for an automatic drop can quote any setting.
     /// </summary>
-    private bool RecordMightHaveSecrets(PutConfig put) => ReleaseNames.IsRelease(put.Key) && !EmptyRolloutRecorder.IsMarker(put.Key)
-        && (StoredRollout.IsDraftKey(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { } record
-            || record.Reason?.StartsWith("by ", StringComparison.Ordinal) == false
-            || record.Changes.Any(change => (change.Before ?? change.After) is not null && Protects(change)));
+    private bool RecordMightHaveSecrets(PutConfig put)
+    {
+        if (!ReleaseNames.IsRelease(put.Key) || EmptyRolloutRecorder.IsMarker(put.Key))
+            return false;
+        if (StoredRollout.IsDraftKey(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { } record)
+            return true;
+
+        bool isAutomaticDrop = record.Reason?.StartsWith("by ", StringComparison.Ordinal) == false;
+        return isAutomaticDrop || record.Changes.Any(change => (change.Before ?? change.After) is not null && Protects(change));
+    }
 
     /// <summary>Returns whether a key literally begins with a secret prefix, even without an encryption key.</summary>
     public bool HasPrefix(string key) => BeginsWithAny(key, Prefixes);

@@ -66,33 +66,55 @@ internal sealed class ValidatingGateway(
     public Task<CommandAnswer> ExecuteAsync(
         int? requestedGroup, Command command, Caller caller, CancellationToken abandoned, bool isCounted = true, long? begunAt = null)
     {
-        // Overwrite the caller name and identity that the client sent, because a client must not choose its own
-        // identity.
-        command.Caller = command.ForceRelease is null ? AccessRules.RecordedName(caller.Identity) : caller.DisplayName;
-        command.Identity = caller.Identity;
-        // Describe the client only in commands that the audit log can record, to keep frequent log entries small.
-        command.Client = command is { SessionId: 0, CreateSession: null, AcquireLease: null, RenewLease: null, ReleaseLease: null } ? caller.Client : "";
-        command.AuditAction = command.RollBackConfig is null ? RolloutRecordSanitizer.StepOf(command) : AuditAction.Rollback;
-        command.SecretPrefixes = _secrets.PrefixesFor(command);
-        return RequestMetrics.MeasureAsync(
-            begunAt ?? RequestMetrics.Begin(), command.OperationCase,
-            (options.Secrets.Pending is { } pending && DependsOn(pending, command)) || _secrets.DependsOnLevel(command)
-                ? RefreshAndExecuteAsync(requestedGroup, command, caller, isCounted, abandoned)
-                : ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned),
-            response => response.Result.Error);
+        SetServerFields(command, caller);
+
+        long startedAt = begunAt ?? RequestMetrics.Begin();
+        Command.OperationOneofCase operation = command.OperationCase;
+        Task<CommandAnswer> execution = NeedsCurrentSecretRules(command)
+            ? RefreshAndExecuteAsync(requestedGroup, command, caller, isCounted, abandoned)
+            : ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned);
+        return RequestMetrics.MeasureAsync(startedAt, operation, execution, response => response.Result.Error);
     }
 
-    private bool DependsOn(ConfiguredSecretOptions pending, Command command) => SecretValueProtector.Affects(command, options.Secrets.DeclaredPrefixes)
-        || SecretValueProtector.Affects(command, pending.CheckedPrefixes) || RolloutRecordSanitizer.AreIn(command);
+    /// <summary>Overwrites the fields that a client must not choose, such as its own identity.</summary>
+    private void SetServerFields(Command command, Caller caller)
+    {
+        command.Caller = command.ForceRelease is null ? AccessRules.RecordedName(caller.Identity) : caller.DisplayName;
+        command.Identity = caller.Identity;
+
+        // Describe the client only in commands that the audit log can record, to keep frequent log entries small.
+        bool needsClientDescription = command is { SessionId: 0, CreateSession: null, AcquireLease: null, RenewLease: null, ReleaseLease: null };
+        command.Client = needsClientDescription ? caller.Client : "";
+
+        command.AuditAction = command.RollBackConfig is null ? RolloutRecordSanitizer.StepOf(command) : AuditAction.Rollback;
+        command.SecretPrefixes = _secrets.PrefixesFor(command);
+    }
+
+    /// <summary>Returns whether the group's feature level decides how a command's secrets are handled.</summary>
+    private bool NeedsCurrentSecretRules(Command command)
+    {
+        if (options.Secrets.Pending is { } pending && DependsOn(pending, command))
+            return true;
+
+        return _secrets.DependsOnLevel(command);
+    }
+
+    private bool DependsOn(ConfiguredSecretOptions pending, Command command) =>
+        SecretValueProtector.Affects(command, options.Secrets.DeclaredPrefixes)
+        || SecretValueProtector.Affects(command, pending.CheckedPrefixes)
+        || RolloutRecordSanitizer.AreIn(command);
 
     /// <summary>Executes a write after determining which rules for secrets already apply to it.</summary>
     private async Task<CommandAnswer> RefreshAndExecuteAsync(int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned)
     {
-        if (CommandRules.CheckFromClient(command) is null && GroupRules.Route(command, requestedGroup, Groups) is { Refusal: null } route
-            && await _secrets.RefreshLevelAsync(gateways[route.Group], abandoned) is { } failed)
+        // An invalid command needs no refresh, because ExecuteCheckedAsync rejects it.
+        bool isValid = CommandRules.CheckFromClient(command) is null;
+        if (isValid && GroupRules.Route(command, requestedGroup, Groups) is { Refusal: null } route)
         {
-            return new CommandAnswer { Result = new CommandResult { Error = failed.Error }, Message = failed.Message };
+            if (await _secrets.RefreshLevelAsync(gateways[route.Group], abandoned) is { } failed)
+                return new CommandAnswer { Result = new CommandResult { Error = failed.Error }, Message = failed.Message };
         }
+
         command.SecretPrefixes = _secrets.PrefixesFor(command);
         return await ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned);
     }
@@ -106,6 +128,7 @@ internal sealed class ValidatingGateway(
             e =>
             {
                 logger.CommandFailed(e, command.OperationCase);
+
                 // The command may have been proposed to the Raft log before the failure, so its outcome is unknown
                 // (safety rule 15).
                 return (ErrorCode.OutcomeUnknown,
@@ -114,32 +137,40 @@ internal sealed class ValidatingGateway(
             abandoned);
 
     /// <summary>Runs the checks that need no group. Only a command that passes the others uses up any quota.</summary>
-    private (ErrorCode Code, string Message)? FindRejection(Command command, Caller caller, bool isCounted) =>
-        caller.WriteRejection
-        ?? CommandRules.CheckFromClient(command)
-        ?? _secrets.Check(command)
-        ?? (isCounted ? quota?.Take(caller, command.OperationCase) : null);
+    private (ErrorCode Code, string Message)? FindRejection(Command command, Caller caller, bool isCounted)
+    {
+        (ErrorCode, string)? rejection = caller.WriteRejection ?? CommandRules.CheckFromClient(command) ?? _secrets.Check(command);
+        if (rejection is not null)
+            return rejection;
+
+        return isCounted ? quota?.Take(caller, command.OperationCase) : null;
+    }
 
     /// <summary>Runs the steps of a valid command. A step that does not apply to a lock allocates nothing.</summary>
     private async Task<CommandAnswer> ExecuteInGroupAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned)
     {
         Command corrected = RolloutRecordSanitizer.AreIn(command) ? await CorrectRolloutRecordsAsync(group, command, caller, abandoned) : command;
         await EraseFromRolloutRecordsAsync(group, command, caller, abandoned);
+
         Command encrypted = _secrets.Protect(corrected);
         CommandAnswer response = await CompareAndProposeAsync(group, command, encrypted, caller, abandoned);
         RecordRejections(command, caller, response.Result);
+
         if (response.Result.Error == ErrorCode.Ok && FeatureFlagWriteAdvisor.AppliesTo(command))
             response = await FeatureFlagWriteAdvisor.AdviseAsync(this, command, response, options.Offline is not null, abandoned);
+
         return await DescribeResultAsync(group, command, encrypted, caller, response, abandoned);
     }
 
     private async Task<Command> CorrectRolloutRecordsAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned)
     {
         Command corrected = await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group);
+
         // A corrected drop can restore secrets that the client's command did not contain.
-        return command.AuditAction == AuditAction.DropRollout && _secrets.Check(corrected) is { } problem
-            ? throw Client.CoordinatorExceptionFactory.Of(problem.Code, problem.Message)
-            : corrected;
+        if (command.AuditAction == AuditAction.DropRollout && _secrets.Check(corrected) is { } problem)
+            throw Client.CoordinatorExceptionFactory.Of(problem.Code, problem.Message);
+
+        return corrected;
     }
 
     private Task EraseFromRolloutRecordsAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned) =>
@@ -147,21 +178,28 @@ internal sealed class ValidatingGateway(
             ? RolloutSecretEraser.EraseKeyAsync(group, Groups, erased, caller, _secrets, abandoned)
             : Task.CompletedTask;
 
-    private Task<CommandAnswer> CompareAndProposeAsync(GroupGateway group, Command command, Command encrypted, Caller caller, CancellationToken abandoned) =>
-        command.Transaction?.Compares.Any(_secrets.MightCompareCiphertext) == true
-            ? EncryptedValueComparer.ExecuteAsync(group, _secrets, encrypted, ProposerOf(group, command, caller, abandoned), abandoned)
-            // The validator authorizes the caller's own basis before it adds that basis again.
-            : ValidateAndProposeAsync(
-                group, command, command.ValidationBasis is null ? encrypted : new Command(encrypted) { ValidationBasis = null }, caller, abandoned);
+    private Task<CommandAnswer> CompareAndProposeAsync(GroupGateway group, Command command, Command encrypted, Caller caller, CancellationToken abandoned)
+    {
+        bool mightCompareCiphertext = command.Transaction?.Compares.Any(_secrets.MightCompareCiphertext) == true;
+        if (mightCompareCiphertext)
+            return EncryptedValueComparer.ExecuteAsync(group, _secrets, encrypted, ProposerOf(group, command, caller, abandoned), abandoned);
+
+        // The validator authorizes the caller's own basis before it adds that basis again.
+        Command withoutBasis = command.ValidationBasis is null ? encrypted : new Command(encrypted) { ValidationBasis = null };
+        return ValidateAndProposeAsync(group, command, withoutBasis, caller, abandoned);
+    }
 
     // A separate method, so that other commands do not allocate the closure.
     private Func<Command, Task<CommandAnswer>> ProposerOf(GroupGateway group, Command command, Caller caller, CancellationToken abandoned) =>
         decided => ValidateAndProposeAsync(group, command, decided, caller, abandoned);
 
-    private Task<CommandAnswer> ValidateAndProposeAsync(GroupGateway group, Command command, Command encrypted, Caller caller, CancellationToken abandoned) =>
-        options.Secrets.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null
+    private Task<CommandAnswer> ValidateAndProposeAsync(GroupGateway group, Command command, Command encrypted, Caller caller, CancellationToken abandoned)
+    {
+        bool mightNeedValidation = options.Secrets.CheckedPrefixes.Count > 0 || command.Validate || command.ValidationBasis is not null;
+        return mightNeedValidation
             ? SettingsWriteValidator.ExecuteAsync(this, group, options.Secrets.CheckedPrefixes, command, encrypted, caller, abandoned)
             : group.ExecuteAsync(encrypted, abandoned);
+    }
 
     private void RecordRejections(Command command, Caller caller, CommandResult result)
     {
@@ -184,6 +222,7 @@ internal sealed class ValidatingGateway(
     {
         if (_secrets.FindUnencrypted(proposed, response.Result) is not { } key)
             return response;
+
         string remedy = RemedyFor([key], _secrets.Level);
         if (!Interlocked.Exchange(ref _hasLoggedPlaintext, true))
             logger.SecretNotEncrypted(key, remedy);
@@ -194,9 +233,13 @@ internal sealed class ValidatingGateway(
     private async Task<CommandAnswer> WarnOfRestoredPlaintextAsync(GroupGateway group, string prefix, CommandAnswer response, CancellationToken abandoned)
     {
         InspectSecrets restored = new() { Prefixes = { _secrets.PrefixesAround(prefix).Prefixes }, Within = prefix };
-        return restored.Prefixes.Count > 0 && await UnencryptedSecrets.FindAsync(restored, ReadAsync) is { Count: > 0 } found
-            ? new(response) { SecretWarning = $"After the rollback, {UnencryptedSecrets.Describe(found.Count, [])} {RemedyFor(found.Keys, found.Level)}" }
-            : response;
+        if (restored.Prefixes.Count == 0)
+            return response;
+
+        if (await UnencryptedSecrets.FindAsync(restored, ReadAsync) is not { Count: > 0 } found)
+            return response;
+
+        return new(response) { SecretWarning = $"After the rollback, {UnencryptedSecrets.Describe(found.Count, [])} {RemedyFor(found.Keys, found.Level)}" };
 
         Task<QueryAnswer> ReadAsync(Query query) => group.QueryAsync(new Query(query) { Identity = FailedRolloutCanceler.Cluster.Identity }, abandoned);
     }
@@ -218,26 +261,8 @@ internal sealed class ValidatingGateway(
 
     private Task<QueryAnswer> QueryCheckedAsync(
         int? requestedGroup, Query query, Caller caller, bool showsSecrets, bool isCounted, CancellationToken abandoned) => RequestAsync(
-        (QueryRules.Check(query) ?? (isCounted ? quota?.Take(caller) : null)) is { } rejection
-            ? new GroupRoute(0, rejection)
-            : GroupRules.Route(query, requestedGroup, Groups),
-        async group =>
-        {
-            QueryAnswer response = await group.QueryAsync(query, abandoned);
-            // Do not record a denied request to list settings rollouts. Such denials are expected. An application
-            // routinely lists the rollouts under the parent prefixes of its settings, even without permission to read
-            // them.
-            if (query.ListConfig is not { } list || !ReleaseNames.IsRelease(list.Prefix))
-                rejections?.Note(caller, query.QueryCase, response.Error);
-            if (response.Error == ErrorCode.PermissionDenied)
-                return new QueryAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, query) };
-            if (response.Error == ErrorCode.Ok && query.ListConfig is { CountOnly: true } count)
-                return new QueryAnswer(response) { SecretPrefixes = _secrets.PrefixesAround(count.Prefix) };
-            // The query is valid, so only a server of an earlier version rejects it as invalid.
-            if (response.Error == ErrorCode.InvalidRequest && query.ListConfigHistory is not null && options.Offline is null)
-                return new QueryAnswer(response) { Message = "A server that runs an earlier version cannot list this history. Upgrade all servers." };
-            return _secrets.Reveal(response, showsSecrets);
-        },
+        Route(requestedGroup, query, caller, isCounted),
+        group => QueryInGroupAsync(group, query, caller, showsSecrets, abandoned),
         (code, message) => new QueryAnswer { Error = code, Message = message },
         e =>
         {
@@ -246,16 +271,49 @@ internal sealed class ValidatingGateway(
         },
         abandoned);
 
+    /// <summary>Validates a query, charges it to the caller's quota, and selects its group.</summary>
+    private GroupRoute Route(int? requestedGroup, Query query, Caller caller, bool isCounted)
+    {
+        (ErrorCode, string)? rejection = QueryRules.Check(query);
+        if (rejection is null && isCounted)
+            rejection = quota?.Take(caller);
+
+        return rejection is null ? GroupRules.Route(query, requestedGroup, Groups) : new GroupRoute(0, rejection);
+    }
+
+    private async Task<QueryAnswer> QueryInGroupAsync(GroupGateway group, Query query, Caller caller, bool showsSecrets, CancellationToken abandoned)
+    {
+        QueryAnswer response = await group.QueryAsync(query, abandoned);
+
+        // Do not record a denied request to list settings rollouts. Such denials are expected. An application routinely
+        // lists the rollouts under the parent prefixes of its settings, even without permission to read them.
+        bool listsRollouts = query.ListConfig is { } list && ReleaseNames.IsRelease(list.Prefix);
+        if (!listsRollouts)
+            rejections?.Note(caller, query.QueryCase, response.Error);
+
+        return response.Error switch
+        {
+            ErrorCode.PermissionDenied => new QueryAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, query) },
+            ErrorCode.Ok when query.ListConfig is { CountOnly: true } count =>
+                new QueryAnswer(response) { SecretPrefixes = _secrets.PrefixesAround(count.Prefix) },
+            // The query is valid, so only a server of an earlier version rejects it as invalid.
+            ErrorCode.InvalidRequest when query.ListConfigHistory is not null && options.Offline is null =>
+                new QueryAnswer(response) { Message = "A server that runs an earlier version cannot list this history. Upgrade all servers." },
+            _ => _secrets.Reveal(response, showsSecrets),
+        };
+    }
+
     public Task<KeepAliveAnswer> KeepAliveAsync(int group, long sessionId, Caller caller, CancellationToken abandoned) => RequestAsync(
-        new GroupRoute(
-            group, sessionId > 0 && GroupRules.Check(group, Groups) is null ? caller.WriteRejection : (ErrorCode.InvalidRequest, "")),
+        new GroupRoute(group, FindKeepAliveRejection(group, sessionId, caller)),
         async gateway =>
         {
             KeepAliveAnswer response = await gateway.KeepAliveAsync(
                 new SessionKeepAlive { SessionId = sessionId, Identity = caller.Identity }, abandoned);
+
             // Hide the existence of a session from every caller except its owner.
             if (response.Error == ErrorCode.PermissionDenied)
                 response.Error = ErrorCode.SessionNotFound;
+
             return response;
         },
         (code, _) => new KeepAliveAnswer { SessionId = sessionId, Error = code },
@@ -265,6 +323,12 @@ internal sealed class ValidatingGateway(
             return (ErrorCode.OutcomeUnknown, "");
         },
         abandoned);
+
+    private (ErrorCode Code, string Message)? FindKeepAliveRejection(int group, long sessionId, Caller caller)
+    {
+        bool isValid = sessionId > 0 && GroupRules.Check(group, Groups) is null;
+        return isValid ? caller.WriteRejection : (ErrorCode.InvalidRequest, "");
+    }
 
     /// <summary>
     /// Starts a watch and streams its events in batches. A batch that carries an error is the last one.
@@ -305,22 +369,24 @@ internal sealed class ValidatingGateway(
         int? requestedGroup, Watch watch, Caller caller, bool isNew, [EnumeratorCancellation] CancellationToken abandoned)
     {
         watch.Identity = caller.Identity;
-        GroupRoute route = (WatchRules.Check(watch) ?? (isNew ? quota?.Take(caller) : null)) is { } rejection
-            ? new GroupRoute(0, rejection)
-            : GroupRules.Route(watch, requestedGroup, Groups);
+        GroupRoute route = Route(requestedGroup, watch, caller, isCounted: isNew);
+        bool isAdmittedNewWatch = isNew && route.Refusal is null;
+
         IAsyncEnumerator<WatchPage>? pages = null;
         bool isCounted = false;
         try
         {
-            if (isNew && route.Refusal is null && watches is not null && WatchQuotaEnforcer.IsCounted(watch))
+            if (isAdmittedNewWatch && watches is not null && WatchQuotaEnforcer.IsCounted(watch))
             {
                 if (await AskForPageAsync(EnterAsync) is { } rejected)
                 {
                     yield return rejected;
                     yield break;
                 }
+
                 isCounted = true;
             }
+
             while (await NextPageAsync() is { } page)
             {
                 rejections?.Note(caller, watch.WatchCase, page.Error);
@@ -343,6 +409,7 @@ internal sealed class ValidatingGateway(
         {
             if (await watches!.EnterAsync(group, caller.Identity, watch, abandoned) is not { } exceeded)
                 return null;
+
             RequestMetrics.RejectedByQuota(QuotaJsonMapper.NameOf(exceeded.Kind));
             return new WatchPage { Error = ErrorCode.QuotaExceeded, Message = QuotaRules.Describe(exceeded), Quota = exceeded };
         }
@@ -350,7 +417,7 @@ internal sealed class ValidatingGateway(
         Task<WatchPage?> NextPageAsync() => AskForPageAsync(async group =>
         {
             pages ??= group.WatchAsync(watch, abandoned).GetAsyncEnumerator(abandoned);
-            return !await pages.MoveNextAsync() ? null : _secrets.Reveal(pages.Current);
+            return await pages.MoveNextAsync() ? _secrets.Reveal(pages.Current) : null;
         });
 
         Task<WatchPage?> AskForPageAsync(Func<GroupGateway, Task<WatchPage?>> ask) => RequestAsync(
@@ -363,6 +430,16 @@ internal sealed class ValidatingGateway(
                 return (ErrorCode.Internal, "An internal server error occurred while processing the watch.");
             },
             abandoned);
+    }
+
+    /// <summary>Validates a watch, charges it to the caller's quota, and selects its group.</summary>
+    private GroupRoute Route(int? requestedGroup, Watch watch, Caller caller, bool isCounted)
+    {
+        (ErrorCode, string)? rejection = WatchRules.Check(watch);
+        if (rejection is null && isCounted)
+            rejection = quota?.Take(caller);
+
+        return rejection is null ? GroupRules.Route(watch, requestedGroup, Groups) : new GroupRoute(0, rejection);
     }
 
     public Task<SavedGroup> SaveAsync(int group, Caller caller, bool allowsStale, CancellationToken abandoned) => RequestAsync(
@@ -393,22 +470,8 @@ internal sealed class ValidatingGateway(
     /// False if this call is part of a request that was already charged to the caller's quota.
     /// </param>
     public Task<ClusterAnswer> AdministerAsync(ClusterRequest request, Caller caller, CancellationToken abandoned, bool isCounted = true) => RequestAsync(
-        new GroupRoute(
-            request.Group,
-            ClusterRules.Check(request) ?? GroupRules.Check(request.Group, Groups)
-                ?? (request is { Describe: null, FindInstances: null } ? caller.WriteRejection : null)
-                ?? (isCounted ? quota?.Take(caller, request.RequestCase) : null)),
-        async group => request.ReportInstance is not null || request.FindInstances is not null
-            ? await RequestInstancesAsync(group, request, caller, abandoned)
-            : request.Describe is { StatusOnly: true } ? await Status.DescribeAsync(caller.Identity)
-            : request.RequestCase != ClusterRequest.RequestOneofCase.Describe
-                && await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
-                    ? new ClusterAnswer
-                    {
-                        Error = RecordRejection(caller, request.RequestCase.ToString(), rejection.Error),
-                        Message = MessageOf(caller, rejection),
-                    }
-                    : await group.AdministerAsync(request, abandoned),
+        new GroupRoute(request.Group, FindRejection(request, caller, isCounted)),
+        group => AdministerInGroupAsync(group, request, caller, abandoned),
         (code, message) => new ClusterAnswer { Error = code, Message = message },
         e =>
         {
@@ -417,6 +480,43 @@ internal sealed class ValidatingGateway(
                 "An internal server error occurred while processing the request. The request may or may not have been applied, and it is safe to retry.");
         },
         abandoned);
+
+    /// <summary>Runs the checks that need no group. Only a request that passes the others uses up any quota.</summary>
+    private (ErrorCode Code, string Message)? FindRejection(ClusterRequest request, Caller caller, bool isCounted)
+    {
+        (ErrorCode, string)? invalid = ClusterRules.Check(request) ?? GroupRules.Check(request.Group, Groups);
+        if (invalid is not null)
+            return invalid;
+
+        bool isRead = request.Describe is not null || request.FindInstances is not null;
+        if (!isRead && caller.WriteRejection is { } rejection)
+            return rejection;
+
+        return isCounted ? quota?.Take(caller, request.RequestCase) : null;
+    }
+
+    private async Task<ClusterAnswer> AdministerInGroupAsync(GroupGateway group, ClusterRequest request, Caller caller, CancellationToken abandoned)
+    {
+        // Requests about instances have their own permission check.
+        if (request.ReportInstance is not null || request.FindInstances is not null)
+            return await RequestInstancesAsync(group, request, caller, abandoned);
+
+        if (request.Describe is { StatusOnly: true })
+            return await Status.DescribeAsync(caller.Identity);
+
+        bool needsAdministerPermission = request.RequestCase != ClusterRequest.RequestOneofCase.Describe;
+        if (needsAdministerPermission)
+        {
+            QueryAnswer? rejection = await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned);
+            if (rejection is not null)
+            {
+                ErrorCode code = RecordRejection(caller, request.RequestCase.ToString(), rejection.Error);
+                return new ClusterAnswer { Error = code, Message = MessageOf(caller, rejection) };
+            }
+        }
+
+        return await group.AdministerAsync(request, abandoned);
+    }
 
     /// <summary>
     /// Handles a request to report or list the application instances that use the settings under a key prefix. The
@@ -432,6 +532,7 @@ internal sealed class ValidatingGateway(
             reports.Failed.Clear();
             await FailedRolloutCanceler.DropAsync(this, failed, logger, abandoned);
         }
+
         return response;
     }
 
@@ -455,6 +556,7 @@ internal sealed class ValidatingGateway(
     {
         if (route.Refusal is { } rejection)
             return reject(rejection.Code, rejection.Message);
+
         try
         {
             return await ask(gateways[route.Group]);

@@ -34,15 +34,19 @@ internal sealed record HttpRoute(string Method, string Template, OpenApiRouteDes
         int name = Array.IndexOf(_parts, NameParameter);
         if (name < 0)
             return Fits(_parts, segments) ? Parameters(_parts, segments) : null;
+
         int tail = _parts.Length - name - 1;
         int count = segments.Length - name - tail;
+
         // If an action such as /acquire follows the resource name, an empty name matches here and is rejected as
         // invalid later. If the resource name is the last part of the template, an empty name does not match, because
         // such a path addresses the whole collection.
-        return count >= (tail == 0 ? 1 : 0)
-            && Fits(_parts.AsSpan(0, name), segments[..name]) && Fits(_parts.AsSpan(name + 1), segments[^tail..])
-                ? segments[name..^tail].ToArray()
-                : null;
+        int minCount = tail == 0 ? 1 : 0;
+        if (count < minCount)
+            return null;
+
+        bool fitsAroundName = Fits(_parts.AsSpan(0, name), segments[..name]) && Fits(_parts.AsSpan(name + 1), segments[^tail..]);
+        return fitsAroundName ? segments[name..^tail].ToArray() : null;
     }
 
     private static bool Fits(ReadOnlySpan<string> parts, ReadOnlySpan<string> segments)

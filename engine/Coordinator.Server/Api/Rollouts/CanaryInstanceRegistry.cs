@@ -48,11 +48,13 @@ internal sealed class CanaryInstanceRegistry(ValidatingGateway gateway, GroupGat
         QueryAnswer found = await group.QueryAsync(
             new Query { Identity = Cluster, Serializable = !report.Ended, GetConfig = new GetConfig { Key = key } }, abandoned);
         ReportInstance? stored = found.Entries is [var entry] ? Parse(entry.Value.Span) : null;
-        if (found.Error is not (ErrorCode.Ok or ErrorCode.KeyNotFound) || (stored is not null && stored.Identity != report.Identity)
-            || claimed.SequenceEqual(stored?.Releases ?? []))
-        {
+        bool hasReadFailed = found.Error is not (ErrorCode.Ok or ErrorCode.KeyNotFound);
+        bool belongsToOtherIdentity = stored is not null && stored.Identity != report.Identity;
+        if (hasReadFailed || belongsToOtherIdentity)
             return;
-        }
+        if (claimed.SequenceEqual(stored?.Releases ?? []))
+            return;
+
         ReportInstance canary = new() { Name = report.Name, Identity = report.Identity, Prefix = report.Prefix, Labels = { report.Labels } };
         try
         {
@@ -67,8 +69,10 @@ internal sealed class CanaryInstanceRegistry(ValidatingGateway gateway, GroupGat
             // The report itself has been accepted.
             return;
         }
+
         if (canary.Releases.SequenceEqual(stored?.Releases ?? []))
             return;
+
         if (canary.Releases.Count == 0)
             await WriteAsync([Step.Delete(key)]);
         else if (stored is not null || (await IsSupportedAsync() && await HasRoomAsync()))

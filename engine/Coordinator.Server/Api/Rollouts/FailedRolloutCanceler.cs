@@ -52,12 +52,17 @@ internal static class FailedRolloutCanceler
     /// </param>
     /// <returns>The rollout, or null if the claim is false.</returns>
     public static async Task<StoredRollout?> FindActiveAsync(
-        GatewayRolloutStore store, string key, string id, ReportInstance? instance, CancellationToken abandoned) =>
-        ResourceName.Problem(key) is null && ReleaseNames.IsRelease(key) && await store.GetAsync(key, abandoned) is { } entry
-        && StoredRollout.Read(entry) is { State: RolloutState.Out } rollout && rollout.Id == id
-        && (instance is null || (rollout.MatchesCanaryLabel(instance.Labels) && rollout.Affects(instance.Prefix)))
-            ? rollout
-            : null;
+        GatewayRolloutStore store, string key, string id, ReportInstance? instance, CancellationToken abandoned)
+    {
+        bool isRolloutKey = ResourceName.Problem(key) is null && ReleaseNames.IsRelease(key);
+        if (!isRolloutKey || await store.GetAsync(key, abandoned) is not { } entry)
+            return null;
+        if (StoredRollout.Read(entry) is not { State: RolloutState.Out } rollout || rollout.Id != id)
+            return null;
+
+        bool targetsInstance = instance is null || (rollout.MatchesCanaryLabel(instance.Labels) && rollout.Affects(instance.Prefix));
+        return targetsInstance ? rollout : null;
+    }
 
     /// <summary>Returns the caller under which the audit log records a drop that an instance caused.</summary>
     private static Caller OnBehalfOf(ReportInstance? instance) => new(new Identity(Cluster.Identity)

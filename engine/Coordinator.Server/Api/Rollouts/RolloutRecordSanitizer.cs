@@ -122,12 +122,23 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
     private string NameFor(string? claimed) =>
         AccessRules.RecordedName(caller.UsesClientName ? new Identity { Name = claimed ?? "" } : caller.Identity);
 
-    private async Task<bool> ContinuesStoredAsync(string key, StoredRollout next) =>
-        next.State is RolloutState.Published or RolloutState.Dropped
-        && await ReadRecordAsync(key) is { } stored && stored.State < next.State
-        && (stored.Id, stored.By, stored.At, stored.First) == (next.Id, next.By, next.At, next.First) && stored.Keys.SequenceEqual(next.Keys)
-        && (next.State == RolloutState.Dropped
-            || (next.Secrets is null && stored.Changes.Zip(next.Changes).All(pair => RolloutSettingValue.AreEqual(pair.First.After, pair.Second.After))));
+    private async Task<bool> ContinuesStoredAsync(string key, StoredRollout next)
+    {
+        if (next.State is not (RolloutState.Published or RolloutState.Dropped))
+            return false;
+        if (await ReadRecordAsync(key) is not { } stored || stored.State >= next.State)
+            return false;
+
+        bool isSameRollout = (stored.Id, stored.By, stored.At, stored.First) == (next.Id, next.By, next.At, next.First)
+            && stored.Keys.SequenceEqual(next.Keys);
+        if (!isSameRollout)
+            return false;
+        if (next.State == RolloutState.Dropped)
+            return true;
+
+        // A publication must contain exactly the values that were rolled out.
+        return next.Secrets is null && stored.Changes.Zip(next.Changes).All(pair => RolloutSettingValue.AreEqual(pair.First.After, pair.Second.After));
+    }
 
     private bool IsSecret(RolloutSettingChange change) => gateway.Secrets.Protects(change);
 

@@ -66,12 +66,19 @@ internal sealed class WatchMultiplexer(ValidatingGateway gateway)
         lock (_lock)
         {
             if (!_waiting.TryGetValue(question, out WatcherGroup? audience))
-                _waiting.Add(question, audience = begun = new WatcherGroup(question));
+            {
+                begun = new WatcherGroup(question);
+                audience = begun;
+                _waiting.Add(question, audience);
+            }
+
             watcher.Left = left;
             audience.Add(watcher);
         }
+
         if (begun is not null)
             _ = ServeAsync(begun, watcher.Caller);
+
         using CancellationTokenRegistration registration = abandoned.UnsafeRegister(_ => Leave(watcher), null);
         IReadOnlyList<WatchPage> owed = await left.Task;
         abandoned.ThrowIfCancellationRequested();
@@ -83,13 +90,17 @@ internal sealed class WatchMultiplexer(ValidatingGateway gateway)
         WatcherGroup? audience;
         lock (_lock)
         {
-            if ((audience = watcher.Audience) is null)
+            audience = watcher.Audience;
+            if (audience is null)
                 return;
+
             audience.Dismiss(watcher, []);
             if (audience.Members.Count > 0)
                 return;
+
             _waiting.Remove(audience.Question);
         }
+
         audience.Cancel();
     }
 
@@ -109,8 +120,10 @@ internal sealed class WatchMultiplexer(ValidatingGateway gateway)
                 {
                     if (!Report(audience, page))
                         break;
+
                     continue;
                 }
+
                 // This batch contains an error or only part of a revision. Collect the batches until the revision is
                 // complete, and then hand them to the watchers. Each watcher sends the batches at its own pace.
                 owed.Add(page);
@@ -144,21 +157,26 @@ internal sealed class WatchMultiplexer(ValidatingGateway gateway)
         {
             if (audience.Members.Count == 0)
                 return false;
+
             _waiting.Remove(audience.Question);
+
             // A HashSet allows removal during enumeration.
             foreach (Watcher watcher in audience.Members)
             {
                 if (!watcher.TryDeliver(encoded, next))
                     audience.Dismiss(watcher, [page]);
             }
+
             audience.Question = audience.Question with { Watch = next };
             if (audience.Members.Count == 0)
                 return false;
             if (_waiting.TryAdd(audience.Question, audience))
                 return true;
+
             // Another set of watchers is already waiting at the same position, so move these watchers to that set.
             foreach (Watcher watcher in audience.Members)
                 _waiting[audience.Question].Add(watcher);
+
             audience.Members.Clear();
             return false;
         }
@@ -239,6 +257,7 @@ internal sealed class WatchMultiplexer(ValidatingGateway gateway)
         {
             if (!outbox.TrySendPage(correlationId, page))
                 return false;
+
             Next = next;
             return true;
         }

@@ -49,6 +49,7 @@ internal sealed class DatabaseTakeoverProver(Func<InstanceDatabase> database, IL
         {
             using NpgsqlDataReader rows = batch.ExecuteBlocking();
             TakeoverProof? proof = rows.Read() ? new(rows.GetGuid(0), rows.GetInt64(1), rows.GetInt64(2), rows.GetInt64(3), IsOnlyPeer: !rows.Read()) : null;
+
             // PostgreSQL returns the rows before it commits.
             rows.NextResult();
             return warning is not null ? throw new NpgsqlException(warning.MessageText)

@@ -100,13 +100,19 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
         }
     }
 
-    private static async Task<InstanceFailure?> FindFailureAsync(RunningSiloHost running, InstanceDatabase database) =>
-        await database.FindFaultAsync(running.Ending) is { } fault ? new(fault, InstanceFailureKind.DatabaseUnavailable)
-        : running.Host.DatabaseHealth?.RecentRejection is { } rejection ? new(rejection, InstanceFailureKind.ConnectionRejected)
-        : running.Host.DatabaseHealth is { Refusals: [_, ..] unmet }
-            ? new($"The PostgreSQL server does not meet the requirements: {string.Join("; ", unmet)}.", InstanceFailureKind.DatabaseRejected)
-        : running.Host.StartProblem is { } problem ? new(problem, InstanceFailureKind.Other)
-        : null;
+    private static async Task<InstanceFailure?> FindFailureAsync(RunningSiloHost running, InstanceDatabase database)
+    {
+        if (await database.FindFaultAsync(running.Ending) is { } fault)
+            return new(fault, InstanceFailureKind.DatabaseUnavailable);
+        if (running.Host.DatabaseHealth?.RecentRejection is { } rejection)
+            return new(rejection, InstanceFailureKind.ConnectionRejected);
+        if (running.Host.DatabaseHealth is { Refusals: [_, ..] unmet })
+            return new($"The PostgreSQL server does not meet the requirements: {string.Join("; ", unmet)}.", InstanceFailureKind.DatabaseRejected);
+        if (running.Host.StartProblem is { } problem)
+            return new(problem, InstanceFailureKind.Other);
+
+        return null;
+    }
 
     private InstanceStatus RefreshRoute()
     {

@@ -70,11 +70,15 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     {
         ClusterEvidence evidence = PreviousStorageDetector.Read(marker);
         Contents? found = await ReadAsync(tables, cancellationToken);
-        for (long since = Stopwatch.GetTimestamp(); found is null && isResettable && _hasJoined && Stopwatch.GetElapsedTime(since) < RecreateTimeout;)
+
+        // A reset drops the database and creates it again, so wait briefly for the new database.
+        long since = Stopwatch.GetTimestamp();
+        while (found is null && MightBeResetting(since))
         {
             await Task.Delay(ResetCheckInterval, cancellationToken);
             found = await ReadAsync(tables, cancellationToken);
         }
+
         evidence = evidence with
         {
             Found = found is { IsEmptied: false } ? found.ClusterId : null,
@@ -85,12 +89,17 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
         };
         if (FindProblem(found, evidence) is { } problem)
             throw new DatabaseRefusedException($"The database {new NpgsqlConnectionStringBuilder(database.ConnectionString).Database} {problem}. {Advice}");
+
         if (found is null)
             await database.CreateAsync(cancellationToken);
         if (isResettable && Expected is { } former && former != found?.ClusterId)
             InstanceLogMessages.DatabaseWasReset(log);
-        (Expected, _databaseStart) = (found?.ClusterId, found?.DatabaseStart ?? 0);
+
+        Expected = found?.ClusterId;
+        _databaseStart = found?.DatabaseStart ?? 0;
     }
+
+    private bool MightBeResetting(long missingSince) => isResettable && _hasJoined && Stopwatch.GetElapsedTime(missingSince) < RecreateTimeout;
 
     /// <summary>Creates the instances' tables if they are missing, and writes this instance's first row.</summary>
     public async Task RegisterAsync(ConnectionSource tables, CancellationToken cancellationToken)
@@ -107,6 +116,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     {
         if (!AcceptsAnyCluster)
             return;
+
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
         await EmptiedSchemaDetector.RepairAsync(connection, cancellationToken);
         await StorageTrust.CaptureSharedAsync(marker, connection, log);
@@ -117,17 +127,22 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     public async Task<Guid> AcceptAsync(Task<Guid> bootstrapped, CancellationToken ending)
     {
         await ((Task)bootstrapped.WaitAsync(ending)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
         // The host reports its own failures.
         if (!bootstrapped.IsCompletedSuccessfully)
             await Task.Delay(Timeout.Infinite, ending);
+
         Guid clusterId = await bootstrapped;
         if (Expected is { } expected && expected != clusterId && !AcceptsAnyCluster)
             throw new DatabaseRefusedException($"The database {Replaced(clusterId, expected)}. {Advice}");
+
         bool isNew = Expected is null;
-        (Expected, _hasJoined) = (clusterId, true);
+        Expected = clusterId;
+        _hasJoined = true;
         ClusterIdFile.Remember(marker, clusterId);
         if (isNew && await IsFirstToReportAsync(clusterId, ending))
             InstanceLogMessages.ClusterIsNew(log, clusterId);
+
         return clusterId;
     }
 
@@ -148,6 +163,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
                 continue;
             if (await IsLostAsync(cancellationToken))
                 return;
+
             checkedAt = Stopwatch.GetTimestamp();
         }
     }
@@ -158,6 +174,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
         Guid? expected = Expected;
         if (expected is null && !isResettable)
             return false;
+
         try
         {
             return await database.UseAsync(connection => IsLostAsync(connection, expected, cancellationToken), cancellationToken);
@@ -189,6 +206,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
             return true;
         if (!isResettable)
             return false;
+
         // The registration is the first row that the instance writes. A missing row therefore also reveals a reset
         // during the start, when no cluster exists yet.
         return !await InstanceKeyTable.TryRenewAsync(connection, _registration, cancellationToken);

@@ -20,12 +20,17 @@ internal sealed class PreviousSiloAddressFile(string? dataFolder)
     private string FolderMark => FolderLock.MarkOf(dataFolder!);
 
     /// <summary>Returns the previous silo's address, or null if there was none on this machine.</summary>
-    public SiloAddress? Find(SiloAddress own) =>
-        File.Exists(_file) && File.ReadAllText(_file).Split('\n') is [var endpoint, var generation, var mark, ..] && mark == FolderMark
-        && IPEndPoint.TryParse(endpoint, out IPEndPoint? at) && at.Address.Equals(own.Endpoint.Address)
-        && int.TryParse(generation, NumberStyles.None, CultureInfo.InvariantCulture, out int number)
-            ? SiloAddress.New(at, number)
-            : null;
+    public SiloAddress? Find(SiloAddress own)
+    {
+        if (!File.Exists(_file))
+            return null;
+        if (File.ReadAllText(_file).Split('\n') is not [var endpoint, var generation, var mark, ..] || mark != FolderMark)
+            return null;
+        if (!IPEndPoint.TryParse(endpoint, out IPEndPoint? at) || !at.Address.Equals(own.Endpoint.Address))
+            return null;
+
+        return int.TryParse(generation, NumberStyles.None, CultureInfo.InvariantCulture, out int number) ? SiloAddress.New(at, number) : null;
+    }
 
     public void Replace(SiloAddress own)
     {

@@ -103,10 +103,16 @@ internal sealed class SiloJoinGate(
     /// <summary>Returns the configuration error that exists if the listed silo is alive, or null.</summary>
     private StartupException? FindProblem(SiloAddress silo, PortProbeResult port, bool reachesAny)
     {
-        bool isLoopback = IPAddress.IsLoopback(silo.Endpoint.Address);
-        if (silo.Endpoint.Equals(own.SiloAddress.Endpoint) || (port == PortProbeResult.Closed && isLoopback && !reachesAny && signs.IsElsewhere(silo)))
+        if (silo.Endpoint.Equals(own.SiloAddress.Endpoint))
             return NotReached(silo, own.SiloAddress);
-        return IPAddress.IsLoopback(own.SiloAddress.Endpoint.Address) && !isLoopback && signs.IsElsewhere(silo) ? NotReached(own.SiloAddress, silo) : null;
+
+        bool isLoopback = IPAddress.IsLoopback(silo.Endpoint.Address);
+        bool isClosedLoopback = isLoopback && port == PortProbeResult.Closed;
+        if (isClosedLoopback && !reachesAny && signs.IsElsewhere(silo))
+            return NotReached(silo, own.SiloAddress);
+
+        bool isOnlyOwnLoopback = IPAddress.IsLoopback(own.SiloAddress.Endpoint.Address) && !isLoopback;
+        return isOnlyOwnLoopback && signs.IsElsewhere(silo) ? NotReached(own.SiloAddress, silo) : null;
     }
 
     /// <summary>The inner exception has the cause without a server's options, which an application lacks.</summary>

@@ -38,6 +38,7 @@ internal sealed class AbandonedSessionExpirer : IAsyncDisposable
     {
         if (_stopping.IsCancellationRequested)
             return;
+
         await _stopping.CancelAsync();
         await _running;
         _stopping.Dispose();
@@ -49,7 +50,9 @@ internal sealed class AbandonedSessionExpirer : IAsyncDisposable
         await ((Task)clusterId).WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!clusterId.IsCompletedSuccessfully)
             return;
+
         string prefix = LivenessFileName.PrefixOf(await clusterId);
+
         // The time at which each exit was first seen. An entry outlasts its file, which a starting client can delete.
         Dictionary<string, long> pending = [];
         try
@@ -59,6 +62,7 @@ internal sealed class AbandonedSessionExpirer : IAsyncDisposable
                 Task exited = ProcessExitWatcher.NextAsync();
                 foreach (string name in folder.FindExited(prefix))
                     pending.TryAdd(name, Stopwatch.GetTimestamp());
+
                 string[] due = [.. pending.Keys.Where(name => Stopwatch.GetElapsedTime(pending[name]) >= ExitMargin)];
                 bool[] isDone = await Task.WhenAll(due.Select(name => TryExpireAsync(name, stopping)));
                 foreach (string name in due.Where((_, index) => isDone[index]))
@@ -66,6 +70,7 @@ internal sealed class AbandonedSessionExpirer : IAsyncDisposable
                     pending.Remove(name);
                     folder.Delete(name);
                 }
+
                 await (pending.Count == 0 ? exited.WaitAsync(stopping) : Task.Delay(RetryDelay, stopping));
             }
         }
@@ -84,10 +89,12 @@ internal sealed class AbandonedSessionExpirer : IAsyncDisposable
     {
         if (LivenessFileName.Parse(name) is not var (group, nonce) || group >= _gateways.Count)
             return true;
+
         Command command = new() { ExpireSession = new ExpireSession { Nonce = ByteString.CopyFrom(nonce) } };
         CommandResult result = (await _gateways[group].ExecuteAsync(command, stopping)).Result;
         if (result.Error == ErrorCode.Ok)
             _log.SessionAbandoned(result.SessionId, group);
+
         // After a permanent error, such as a feature level that is too low, the session expires after its TTL.
         return !ErrorCodeClassifier.IsTransient(result.Error);
     }

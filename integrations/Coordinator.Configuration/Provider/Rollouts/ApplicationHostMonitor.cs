@@ -25,8 +25,7 @@ internal sealed class ApplicationHostMonitor(IHost host, HostIntegrationServices
     // Some programs use a host only as a container. A host with a web server or a worker is meant to be started.
     private readonly bool _mustStart = hook is null
         ? host.Services.GetService<IServiceProviderIsService>()?.IsService(typeof(IHostedService)) == true
-        : hook.Services.Any(service => service.ServiceType == typeof(IHostedService) && !service.IsKeyedService
-            && service.ImplementationType is { } type && (type.IsSubclassOf(typeof(BackgroundService)) || type.Name == "GenericWebHostService"));
+        : hook.Services.Any(IsWebServerOrWorker);
 
     // These services are resolved lazily, so that they are not created for a host that is built but never started.
     private readonly Lazy<HealthCheckService?> _checks = new(() => Resolve(host.Services.GetService<HealthCheckService>));
@@ -158,6 +157,14 @@ internal sealed class ApplicationHostMonitor(IHost host, HostIntegrationServices
         {
             return e;
         }
+    }
+
+    private static bool IsWebServerOrWorker(ServiceDescriptor service)
+    {
+        if (service.ServiceType != typeof(IHostedService) || service.IsKeyedService)
+            return false;
+
+        return service.ImplementationType is { } type && (type.IsSubclassOf(typeof(BackgroundService)) || type.Name == "GenericWebHostService");
     }
 }
 

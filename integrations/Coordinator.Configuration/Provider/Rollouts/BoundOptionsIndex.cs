@@ -41,9 +41,13 @@ internal sealed class BoundOptionsIndex
     {
         string[] segments = SettingPath.Split(path);
         int name = Array.FindLastIndex(segments, segment => !IsIndex(segment));
-        return _byMember.TryGetValue(name < 0 ? "" : segments[name], out ValueSet? values)
-            ? values.Contains(value)
-            : (name > 0 && _collections.Contains(segments[name - 1]) ? _byMember[segments[name - 1]] : _all).Contains(value);
+        string member = name < 0 ? "" : segments[name];
+        if (_byMember.TryGetValue(member, out ValueSet? values))
+            return values.Contains(value);
+
+        bool isCollectionEntry = name > 0 && _collections.Contains(segments[name - 1]);
+        ValueSet candidates = isCollectionEntry ? _byMember[segments[name - 1]] : _all;
+        return candidates.Contains(value);
     }
 
     private void Add(string member, object? value, int depth)
@@ -79,19 +83,24 @@ internal sealed class BoundOptionsIndex
                     ? ($"{pair.GetProperty("Key")!.GetValue(item)}", pair.GetProperty("Value")!.GetValue(item))
                     : ("0", item);
             }
+
             yield break;
         }
+
         foreach (PropertyInfo property in value.GetType().GetProperties(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic))
         {
             string name = property.GetCustomAttribute<ConfigurationKeyNameAttribute>()?.Name ?? property.Name;
+            if (property.GetMethod is not { } getter || getter.GetParameters().Length > 0)
+                continue;
+
             // Call only automatic getters and those that the binder can call, because others can have side effects.
-            if (property.GetMethod is { } getter && getter.GetParameters().Length == 0
-                && (_readNames.Contains(name) || (getter.IsPublic && getter.IsDefined(typeof(CompilerGeneratedAttribute)))))
-            {
-                // Computed properties, such as Inverse and Normalized, can branch endlessly.
-                if (property.CanWrite || property.PropertyType != value.GetType())
-                    yield return (name, Attempt(() => property.GetValue(value)));
-            }
+            bool isSafe = _readNames.Contains(name) || (getter.IsPublic && getter.IsDefined(typeof(CompilerGeneratedAttribute)));
+            if (!isSafe)
+                continue;
+
+            // Computed properties, such as Inverse and Normalized, can branch endlessly.
+            if (property.CanWrite || property.PropertyType != value.GetType())
+                yield return (name, Attempt(() => property.GetValue(value)));
         }
     }
 

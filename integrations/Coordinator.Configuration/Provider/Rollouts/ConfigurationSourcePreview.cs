@@ -55,7 +55,12 @@ internal sealed class ConfigurationSourcePreview
         string root = SettingPath.Of(key, _prefix);
         string[] paths = [.. After.PathsFrom(root).Concat(Before.PathsFrom(root)).DefaultIfEmpty(root)];
         string[] changed = Array.FindAll(paths, path => Before.GetValueOrDefault(path) != After.GetValueOrDefault(path));
-        return (changed.Length > 0 ? changed : paths)
-            .Min(path => Reads.UseOf(path) is var use && use == SettingUsage.NotRead && View.WasRead(path) ? SettingUsage.NotValidated : use);
+        return (changed.Length > 0 ? changed : paths).Min(UseOfPath);
+    }
+
+    private SettingUsage UseOfPath(string path)
+    {
+        SettingUsage use = Reads.UseOf(path);
+        return use == SettingUsage.NotRead && View.WasRead(path) ? SettingUsage.NotValidated : use;
     }
 }

@@ -36,6 +36,7 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
                     Check(name.Length == 0 ? type.Name : $"{type.Name} \"{name}\"", sandbox => probe.Create(sandbox, name), probe.HasValidator(name));
             }
         }
+
         return problems;
 
         void Check(string option, Action<OptionsSandbox> create, bool hasValidator)
@@ -47,14 +48,23 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
                 // If the options have fewer items without the setting, the application binds the item in its own code.
                 if (Run(create, hidden: path) is { Error: null or OptionsValidationException } without && without.Values.ItemCount < binding.Values.ItemCount)
                     continue;
+
                 string item = ItemOf(path);
                 dropped.Add(item);
                 problems.Add(new(option, $"The item at {item} would be dropped. {(error is null ? "It must be an object or a list." : MessageOf(error))}"));
             }
-            // A deleted or empty setting has no value that could reach the options.
-            Record(option, binding, (source, path) => hasValidator && (source.After.GetValueOrDefault(path) is not { Length: > 0 } value
-                || (version(source) == source.After && binding.Values.Contains(path, value)
-                    && !SettingPath.AncestorsOf(path).Append(path).Any(dropped.Contains))));
+
+            Record(option, binding, (source, path) => hasValidator && IsValidated(source, path));
+
+            bool IsValidated(ConfigurationSourcePreview source, string path)
+            {
+                // A deleted or empty setting has no value that could reach the options.
+                if (source.After.GetValueOrDefault(path) is not { Length: > 0 } value)
+                    return true;
+
+                bool isBound = version(source) == source.After && binding.Values.Contains(path, value);
+                return isBound && !SettingPath.AncestorsOf(path).Append(path).Any(dropped.Contains);
+            }
         }
 
         void Record(string option, Binding binding, Func<ConfigurationSourcePreview, string, bool> isValidated)
@@ -64,6 +74,7 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
                 problems.AddRange(((error as OptionsValidationException)?.Failures ?? [MessageOf(error)])
                     .Select(problem => new OptionsProblem(option, problem, binding.Reads.Any(reads => reads.Paths.Any()))));
             }
+
             foreach ((ConfigurationSourcePreview source, SettingReadTracker reads) in sources.Zip(binding.Reads))
             {
                 source.Reads.Add(reads, path => isValidated(source, path));

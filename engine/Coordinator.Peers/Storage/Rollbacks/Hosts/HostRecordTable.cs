@@ -26,9 +26,11 @@ internal static class HostRecordTable
             return reading with { Timeline = previous.Timeline };
 
         DatabaseTimeline timeline = DatabaseTimeline.Of(await WalPositionReader.ReadMomentAsync(connection));
+
         // A pooler can run each statement on another server.
         if (await PostgresSessionConfigurator.ReadServerStartAsync(connection) != reading.ServerStart)
             throw ServerChanged();
+
         return reading with { Timeline = timeline };
     }
 
@@ -88,6 +90,7 @@ internal static class HostRecordTable
                 records.Add(record);
         }
         while (await row.ReadAsync());
+
         return reading;
     }
 

@@ -53,6 +53,7 @@ internal sealed class HostRegistry
 
         if (!await SingleThreadTaskCombinators.WaitAsync(RequestExchange(), CountTimeout, TimeProvider.System, cancellationToken))
             throw new TimeoutException($"This instance could not record its takeover in the database within {DurationFormat.Of(CountTimeout)}. {_failure}");
+
         return activation;
     }
 
@@ -82,6 +83,7 @@ internal sealed class HostRegistry
                 LogOnce(verdict, log);
             if (verdict.Action != TimelineAction.Wait)
                 return verdict;
+
             await SingleThreadTaskCombinators.Delay(PollInterval, SingleThreadTimeProvider.Instance, cancellationToken);
         }
     }
@@ -120,6 +122,7 @@ internal sealed class HostRegistry
         {
             if (_requests.Count == _startedRequests)
                 _requests.Add(new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+
             request = _requests[^1].Task;
         }
 
@@ -165,6 +168,7 @@ internal sealed class HostRegistry
         {
             if (_logged == (verdict.Timeline, verdict.Action))
                 return;
+
             _logged = (verdict.Timeline, verdict.Action);
         }
 

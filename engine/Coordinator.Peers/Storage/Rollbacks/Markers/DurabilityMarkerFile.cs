@@ -53,11 +53,9 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
         }
 
         string[] lines = text.Split('\n');
-        if (lines.Length != 9 || lines[0] != Heading || lines[7] != $"checksum {Checksum(lines[..7])}"
-            || lines[1] != $"storage {_storageId:D}")
-        {
+        bool isIntact = lines.Length == 9 && lines[0] == Heading && lines[7] == $"checksum {Checksum(lines[..7])}";
+        if (!isIntact || lines[1] != $"storage {_storageId:D}")
             throw new CorruptRowException($"file {_path}: checksum mismatch");
-        }
 
         string verdict = lines[6]["verdict".Length..].Trim();
         return new StorageWitness(

@@ -141,7 +141,12 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         lock (_gate)
         {
             if (!_queued.TryGetValue((key, storageId), out PendingChange? change))
-                _waiting.Writer.TryWrite(change = _queued[(key, storageId)] = new PendingChange(key, storageId, _stopping.Token));
+            {
+                change = new PendingChange(key, storageId, _stopping.Token);
+                _queued[(key, storageId)] = change;
+                _waiting.Writer.TryWrite(change);
+            }
+
             change.Add(marker);
             return change.Held;
         }
@@ -180,6 +185,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
                 // and keep the loop running. The peers that requested those writes will stop.
                 gathered.ForEach(change => change.Completion.SetException(e));
             }
+
             await SingleThreadTaskCombinators.Delay(Pause, _time, _stopping.Token);
         }
     }
@@ -195,6 +201,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
                 gathered.Add(next);
             }
         }
+
         return gathered;
     }
 
@@ -210,6 +217,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             _isForbidden = true;
             DurabilityMarkerLogMessages.OriginNotStored(_log, e.MessageText);
         }
+
         return [.. changes.Select(change => change.Marker?.Mark).OfType<StorageMark>()];
     }
 
@@ -232,7 +240,10 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         foreach (PendingChange change in changes.Where(change => change.DeletesFirst))
             await DurabilityMarkerStatements.DeleteAsync(connection, change.Key, change.StorageId);
         (PeerKey, StorageWitness)[] rows = [.. changes.Where(one => one.Marker is not null).Select(one => (one.Key, ForServer(server, one.Marker!)))];
-        return rows.Length == 0 ? [] : await DurabilityMarkerStatements.WriteAsync(connection, rows, _isOnSameServer ? null : server);
+        if (rows.Length == 0)
+            return [];
+
+        return await DurabilityMarkerStatements.WriteAsync(connection, rows, _isOnSameServer ? null : server);
     }
 
     /// <summary>
@@ -289,6 +300,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             // old, read-only database.
             if (_isOnSameServer)
                 await _connections.RequireWritableAsync(connection);
+
             return await command(connection);
         },
         cancellationToken);
@@ -304,7 +316,8 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             {
                 T result = await attempt();
                 _connections.Outage.End(_log);
-                (IsLagging, _loggedProblem) = (false, null);
+                IsLagging = false;
+                _loggedProblem = null;
                 return result;
             }
             catch (Exception e) when ((isWrite || e is not CorruptRowException) && DatabaseConnectionPool.IsFault(e))
@@ -312,6 +325,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
                 bool isOutage = LogsOutages ? _connections.Outage.Report(_log, e) : DatabaseOutageTracker.IsOutage(e);
                 if (!isOutage && Interlocked.Exchange(ref _loggedProblem, e.Message) != e.Message)
                     DurabilityMarkerLogMessages.WitnessWaits(_log, $"{_connections.Outage.Name}: {e.Message}");
+
                 await SingleThreadTaskCombinators.Delay(DatabaseConnectionPool.GetRetryDelay(e, backoff), _time, cancellationToken);
             }
         }
@@ -335,7 +349,15 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         public void Add(StorageWitness? next)
         {
             DeletesFirst |= next is null;
-            Marker = next is null || Marker is null ? next : (next.Mark.Covers(Marker.Mark) ? next : Marker) with { Verdict = Marker.Verdict ?? next.Verdict };
+            if (next is null || Marker is null)
+            {
+                Marker = next;
+                return;
+            }
+
+            // The later position wins, and the first verdict is kept.
+            StorageWitness later = next.Mark.Covers(Marker.Mark) ? next : Marker;
+            Marker = later with { Verdict = Marker.Verdict ?? next.Verdict };
         }
     }
 }

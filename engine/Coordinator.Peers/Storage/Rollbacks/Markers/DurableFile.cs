@@ -26,8 +26,15 @@ internal static class DurableFile
     /// Returns the file's text, or <see langword="null"/> if the file is missing or blank. A power failure can leave an
     /// unflushed file blank.
     /// </summary>
-    public static string? Read(string path) =>
-        File.Exists(path) && File.ReadAllText(path) is var text && text.Any(c => c != '\0' && !char.IsWhiteSpace(c)) ? text : null;
+    public static string? Read(string path)
+    {
+        if (!File.Exists(path))
+            return null;
+
+        string text = File.ReadAllText(path);
+        bool isBlank = text.All(c => c == '\0' || char.IsWhiteSpace(c));
+        return isBlank ? null : text;
+    }
 
     /// <summary>Returns the file's text, or <see langword="null"/> only if the file is known not to exist.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>

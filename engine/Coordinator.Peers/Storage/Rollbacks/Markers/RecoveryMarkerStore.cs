@@ -37,9 +37,11 @@ internal sealed class RecoveryMarkerStore(PeerDatabase database, WitnessOptions 
     {
         if (!options.IsShared)
             return null;
+
         RecoveryMarker?[] markers = [options.Memory!.Recoveries.GetValueOrDefault(key), await UseFileAsync(key, ReadFile, cancellationToken)];
         if (markers is [null, null])
             return null;
+
         Guid? clusterId = await database.ReadClusterIdAsync(cancellationToken);
         return markers.OfType<RecoveryMarker>().Where(marker => marker.ClusterId == clusterId).MaxBy(marker => marker.Epoch);
     }
@@ -50,6 +52,7 @@ internal sealed class RecoveryMarkerStore(PeerDatabase database, WitnessOptions 
     {
         if (!options.IsShared || (known is null ? accepted.Epoch < MinRecoveredEpoch : known.StorageId == accepted.StorageId))
             return;
+
         RecoveryMarker marker = new(await database.ReadClusterIdAsync(cancellationToken) ?? Guid.Empty, accepted.StorageId, accepted.Epoch);
         options.Memory!.Recoveries[key] = marker;
         await UseFileAsync(key, path => WriteFile(path, marker), cancellationToken);

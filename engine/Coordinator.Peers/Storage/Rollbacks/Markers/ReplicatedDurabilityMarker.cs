@@ -33,6 +33,7 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
         StorageWitness? local = _file is null ? null : await OrMissingAsync(_file.ReadAsync(cancellationToken));
         if (local is not null)
             Merge(local with { Moment = default });
+
         await copies.WaitAsync(reads, (_, row) => row is not null && row.Marker.Moment != default, cancellationToken);
         List<Copy> rows = [];
         foreach (Task<Copy?> read in reads)
@@ -42,14 +43,22 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
             else if (await read is { } row)
                 rows.Add(row);
         }
+
         rows.ForEach(row => Merge(row.Marker));
-        // One intact row suffices, because it either proves a rollback or rules one out.
-        StorageChange change = rows.Exists(row => row.Change == StorageChange.None) ? StorageChange.None
-            : rows.Exists(row => row.Change == StorageChange.Timeline) ? StorageChange.Timeline
-            : rows.Count > 1 ? StorageChange.Copy
-            : StorageChange.None;
-        Findings = new MarkerFindings(local?.Mark.Epoch ?? 0, Identity: default, change);
+
+        Findings = new MarkerFindings(local?.Mark.Epoch ?? 0, Identity: default, ChangeOfAll(rows));
         return _read;
+    }
+
+    private static StorageChange ChangeOfAll(List<Copy> rows)
+    {
+        // One intact row suffices, because it either proves a rollback or rules one out.
+        if (rows.Exists(row => row.Change == StorageChange.None))
+            return StorageChange.None;
+        if (rows.Exists(row => row.Change == StorageChange.Timeline))
+            return StorageChange.Timeline;
+
+        return rows.Count > 1 ? StorageChange.Copy : StorageChange.None;
     }
 
     public async Task<StorageWitness?> ReadLateCopyAsync(CancellationToken cancellationToken)
@@ -64,6 +73,7 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
                 return _read;
             }
         }
+
         return null;
     }
 
@@ -91,7 +101,10 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
     {
         StorageChange change = await table.ReadChangeAsync(key, storageId, CancellationToken.None);
         StorageWitness? row = await table.ReadAsync(key, storageId, CancellationToken.None);
-        return row is null ? null : new Copy(change == StorageChange.Copy ? row with { Moment = default } : row, change);
+        if (row is null)
+            return null;
+
+        return new Copy(change == StorageChange.Copy ? row with { Moment = default } : row, change);
     }
 
     private async Task<StorageMark> WriteRowsAsync(StorageWitness marker, CancellationToken cancellationToken)
@@ -106,7 +119,11 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
     {
         StorageWitness merged = _read is { } known ? new(StorageMark.Max(known.Mark, copy.Mark), known.Moment, known.Verdict ?? copy.Verdict) : copy;
         if (copy.Moment != default && copy.Mark.Epoch > _vouchingEpoch)
-            (merged, _vouchingEpoch) = (merged with { Moment = copy.Moment }, copy.Mark.Epoch);
+        {
+            merged = merged with { Moment = copy.Moment };
+            _vouchingEpoch = copy.Mark.Epoch;
+        }
+
         _read = merged;
     }
 
@@ -121,6 +138,7 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
         {
             if (!Interlocked.Exchange(ref _hasWarned, true))
                 DurabilityMarkerLogMessages.MarkerCopySkipped(log, key.ToString(), e.Message);
+
             return default;
         }
     }

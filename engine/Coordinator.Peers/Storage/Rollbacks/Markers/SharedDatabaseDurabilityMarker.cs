@@ -35,9 +35,10 @@ internal sealed class SharedDatabaseDurabilityMarker(DurabilityMarkerTable table
         IdentityEpoch = row?.Mark.Epoch ?? 0;
         StorageWitness? kept = await TryReadAsync(_file, cancellationToken);
         Findings = new MarkerFindings(kept?.Mark.Epoch ?? 0, new DatabaseMoment(system, timeline, 0) { Origin = origin });
-        return kept is null && origin == 0
-            ? null
-            : new StorageWitness(kept?.Mark ?? new StorageMark(storageId, 0, 0), (kept?.Moment ?? default) with { Origin = origin }, kept?.Verdict);
+        if (kept is not null)
+            return new StorageWitness(kept.Mark, kept.Moment with { Origin = origin }, kept.Verdict);
+
+        return origin == 0 ? null : new StorageWitness(new StorageMark(storageId, 0, 0), default(DatabaseMoment) with { Origin = origin }, null);
     }
 
     public async Task RecordIdentityAsync(StorageMark mark, DatabaseMoment identity, CancellationToken cancellationToken)

@@ -72,6 +72,7 @@ internal sealed class HostRegistration(Guid id, string name)
 
         HostRecord own = new(id, name, state, reading.Timeline, ++_version, reading.DatabaseTime, _count);
         LostActivation[] losses = reading.Timeline.HasReplaced(_checked) ? FindLosses(stored?.Count ?? 0, now) : [];
+
         // Ages count up to this host's previous renewal, so that a database outage makes no record overdue.
         if (stored?.Timeline != reading.Timeline)
             return new HostUpdate(losses, own, Overdue: [], Obsolete: []);
@@ -85,11 +86,16 @@ internal sealed class HostRegistration(Guid id, string name)
     public void OnUpdated(HostUpdate update, TimeSpan now)
     {
         if (_checked != update.Own.Timeline)
-            (_checked, _checkedSince) = (update.Own.Timeline, now);
+        {
+            _checked = update.Own.Timeline;
+            _checkedSince = now;
+        }
+
         _renewedAt = now;
 
         foreach (HostActivation activation in _activations.Where(activation => activation.Number <= update.Own.Count))
             activation.StoredNumber = activation.Number;
+
         ForgetReplacedActivations(now);
 
         HostReading reading = _roster.Latest!;
@@ -106,6 +112,7 @@ internal sealed class HostRegistration(Guid id, string name)
             return new TimelineVerdict(TimelineAction.Continue, current, []);
 
         string[] missing = _roster.FindUnchecked(verified);
+
         // The timeout starts with this host's own update, because no host can write while the commits are blocked.
         bool hasTimedOut = _checked == current && now - _checkedSince >= CheckTimeout;
         TimelineAction action = hasTimedOut ? TimelineAction.Recover : TimelineAction.Wait;

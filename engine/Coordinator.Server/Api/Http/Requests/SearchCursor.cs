@@ -17,13 +17,22 @@ internal readonly record struct SearchCursor(int Group, HoldingKind Kind, string
     {
         if (fields.Text("after") is not { } text)
             return new SearchCursor(0, default, "");
-        if (text.Split(':', 3) is [var group, var kind, var name]
-            && int.TryParse(group, NumberStyles.None, CultureInfo.InvariantCulture, out int number) && number < groups
-            && LockStateJson.KindOf(kind) is { } known && ResourceName.PrefixProblem(name) is null)
-        {
-            return new SearchCursor(number, known, name);
-        }
+        if (Parse(text, groups) is { } cursor)
+            return cursor;
+
         fields.Reject(ErrorCode.InvalidRequest, "\"after\" must be the \"next\" value of an earlier response.");
         return default;
+    }
+
+    private static SearchCursor? Parse(string text, int groups)
+    {
+        if (text.Split(':', 3) is not [var group, var kind, var name])
+            return null;
+        if (!int.TryParse(group, NumberStyles.None, CultureInfo.InvariantCulture, out int number) || number >= groups)
+            return null;
+        if (LockStateJson.KindOf(kind) is not { } known || ResourceName.PrefixProblem(name) is not null)
+            return null;
+
+        return new SearchCursor(number, known, name);
     }
 }

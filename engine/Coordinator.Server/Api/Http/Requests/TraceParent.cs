@@ -17,18 +17,29 @@ internal static class TraceParent
     /// </summary>
     public static string TraceIdOf(HttpRequest request)
     {
-        if (request.Headers["traceparent"] is not [{ } header])
+        if (request.Headers["traceparent"] is not [{ } header] || !IsWellFormed(header))
             return "";
-        // The format is version "-" trace id "-" parent id "-" flags. Later versions may append fields after another
-        // "-".
-        bool fits = header.Length >= Length && header[2] == '-' && header[35] == '-' && header[52] == '-'
-            && IsHex(header.AsSpan(0, 2)) && !header.StartsWith("ff", StringComparison.Ordinal)
-            && (header.Length == Length || (header[Length] == '-' && !header.StartsWith("00", StringComparison.Ordinal)))
-            && IsHex(header.AsSpan(36, 16)) && IsHex(header.AsSpan(53, 2));
-        if (!fits)
-            return "";
+
         ReadOnlySpan<char> traceId = header.AsSpan(TraceIdAt, TraceIdLength);
         return IsHex(traceId) && traceId.ContainsAnyExcept('0') ? traceId.ToString() : "";
+    }
+
+    /// <summary>Checks the format <c>version-traceid-parentid-flags</c>, except for the trace id itself.</summary>
+    private static bool IsWellFormed(string header)
+    {
+        if (header.Length < Length)
+            return false;
+
+        ReadOnlySpan<char> version = header.AsSpan(0, 2);
+        ReadOnlySpan<char> parentId = header.AsSpan(36, 16);
+        ReadOnlySpan<char> flags = header.AsSpan(53, 2);
+        bool hasSeparators = header[2] == '-' && header[35] == '-' && header[52] == '-';
+        bool hasHexFields = IsHex(version) && IsHex(parentId) && IsHex(flags);
+        if (!hasSeparators || !hasHexFields || version is "ff")
+            return false;
+
+        // Only later versions can append fields, after another separator.
+        return header.Length == Length || (header[Length] == '-' && version is not "00");
     }
 
     private static bool IsHex(ReadOnlySpan<char> text) => !text.ContainsAnyExcept(Hex);

@@ -45,14 +45,21 @@ internal static class StoredStateReader
                 read.Add(stored);
             else if (failed is null)
                 empty++;
-            if (--pending == 0 && failure is null)
+
+            pending--;
+            if (pending == 0 && failure is null)
                 break;
-            if (read.Count > 0 && ((read.Count > 1 && read.Count + empty > databases.Count / 2) || pending == 0) && PlansOf(read) is var plans
-                && plans.Length == read[0].Groups && plans.All(plan => plan.HasQuorum))
-            {
+
+            bool hasMajority = read.Count > 1 && read.Count + empty > databases.Count / 2;
+            bool isLastChance = read.Count > 0 && pending == 0;
+            if (!hasMajority && !isLastChance)
+                continue;
+
+            RecoveryPlan[] plans = PlansOf(read);
+            if (plans.Length == read[0].Groups && plans.All(plan => plan.HasQuorum))
                 return [.. plans.Select(plan => plan.State)];
-            }
         }
+
         failure?.Throw();
         return read.Count > 0 ? [.. PlansOf(read).Select(plan => plan.State)] : [CoordinationState.CreateBlank(Guid.Empty, group: 0)];
 

@@ -103,9 +103,14 @@ internal static class FailoverJitWarmUp
         return await select.ExecuteNonQueryAsync();
     }
 
-    private static bool IsFollowed(Type type) => !Unused.Contains(type)
-        && (type.Assembly == typeof(PeerDatabase).Assembly || type.Assembly == typeof(HostedPeer).Assembly
-            || type.Namespace == typeof(PrimaryInstancePeers).Namespace || IsSpecialized(type));
+    private static bool IsFollowed(Type type)
+    {
+        if (Unused.Contains(type))
+            return false;
+
+        bool isInPeerAssembly = type.Assembly == typeof(PeerDatabase).Assembly || type.Assembly == typeof(HostedPeer).Assembly;
+        return isInPeerAssembly || type.Namespace == typeof(PrimaryInstancePeers).Namespace || IsSpecialized(type);
+    }
 
     /// <summary>Returns whether a framework collection or task needs its own code for one of our value types.</summary>
     private static bool IsSpecialized(Type type) =>

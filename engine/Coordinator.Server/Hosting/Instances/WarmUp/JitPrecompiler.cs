@@ -75,8 +75,17 @@ internal sealed class JitPrecompiler(Func<Type, bool> isFollowed, Func<bool> can
 
     private static bool HasStateMachine(Type[] arguments) => Array.Exists(arguments, argument => argument.IsAssignableTo(typeof(IAsyncStateMachine)));
 
-    private bool IsFollowed(MethodBase method) => method.DeclaringType is { } type && (isFollowed(type)
-        || (!type.Name.StartsWith("Debug", StringComparison.Ordinal) && (HasStateMachine(type.GenericTypeArguments) || HasStateMachine(ArgumentsOf(method)))));
+    private bool IsFollowed(MethodBase method)
+    {
+        if (method.DeclaringType is not { } type)
+            return false;
+        if (isFollowed(type))
+            return true;
+        if (type.Name.StartsWith("Debug", StringComparison.Ordinal))
+            return false;
+
+        return HasStateMachine(type.GenericTypeArguments) || HasStateMachine(ArgumentsOf(method));
+    }
 
     /// <summary>Returns the metadata tokens of the methods that the IL calls or creates delegates for.</summary>
     private static IEnumerable<int> FindCalls(byte[] il)

@@ -29,6 +29,7 @@ internal sealed class OutgoingForwardedRequestTracker(LinkOutbox outbox, LinkOpt
             yield return ForwardedAnswers.Failed(ErrorCode.Overloaded, $"Too many requests to server {silo} are pending.");
             yield break;
         }
+
         long id = 0;
         try
         {
@@ -37,12 +38,14 @@ internal sealed class OutgoingForwardedRequestTracker(LinkOutbox outbox, LinkOpt
                 yield return NotReached(silo);
                 yield break;
             }
+
             if (!outbox.TryForward(new LinkFrame { CorrelationId = id, Request = request }))
             {
                 Close(id);
                 yield return NotSent();
                 yield break;
             }
+
             // ReadAllAsync would resume on the thread pool.
             while (await responses.Reader.WaitToReadAsync(abandoned) && responses.Reader.TryRead(out ForwardedAnswer? response))
                 yield return response;
@@ -51,6 +54,7 @@ internal sealed class OutgoingForwardedRequestTracker(LinkOutbox outbox, LinkOpt
         {
             if (Close(id))
                 outbox.Send(new LinkFrame { CorrelationId = id, Abandon = new Abandon() });
+
             _limits.Leave(waits);
         }
     }
@@ -64,11 +68,14 @@ internal sealed class OutgoingForwardedRequestTracker(LinkOutbox outbox, LinkOpt
             if (!_open.TryGetValue(id, out responses))
                 return;
         }
+
         bool overflows = responses.Reader.Count >= options.UnreadAnswersMax;
         bool isLast = overflows || response.Last;
+
         // Close first. Otherwise, a caller that stops reading after this response would abandon a completed request.
         if (isLast && Close(id) && overflows)
             outbox.Send(new LinkFrame { CorrelationId = id, Abandon = new Abandon() });
+
         responses.Writer.TryWrite(overflows
             ? ForwardedAnswers.Failed(ErrorCode.Overloaded, "The caller is not reading the responses fast enough.")
             : response);
@@ -85,6 +92,7 @@ internal sealed class OutgoingForwardedRequestTracker(LinkOutbox outbox, LinkOpt
             open = [.. _open.Values];
             _open.Clear();
         }
+
         foreach (Channel<ForwardedAnswer> responses in open)
         {
             responses.Writer.TryWrite(ForwardedAnswers.Failed(

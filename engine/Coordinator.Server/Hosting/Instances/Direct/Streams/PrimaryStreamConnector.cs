@@ -51,14 +51,23 @@ internal sealed class PrimaryStreamConnector(
     {
         if (_applied == (groups[0].Gateway.Changes, _located))
             return;
+
         lifecycle.Apply((machine, _) =>
         {
             _applied = (groups[0].Gateway.Changes, _located);
-            string? reported = groups[0].FindServingSilo() is not { } primary || reports.FactsOf(primary) is not { } facts ? null
-                : facts.StreamGreeting is { IsEmpty: false } greeting && greeting == limits.StreamGreeting ? RouteTo(primary)
-                : "";
+            string? reported = FindReportedRoute();
             machine.OnPlacement(new(groups[0].Gateway.Leader() is not null, reported, _applied.Located, Primary is { } last && silos.IsDeadSilo(last)));
         });
+    }
+
+    /// <summary>Returns the primary's route, an empty string if it has no usable one, or null if unknown.</summary>
+    private string? FindReportedRoute()
+    {
+        if (groups[0].FindServingSilo() is not { } primary || reports.FactsOf(primary) is not { } facts)
+            return null;
+
+        bool acceptsStreams = facts.StreamGreeting is { IsEmpty: false } greeting && greeting == limits.StreamGreeting;
+        return acceptsStreams ? RouteTo(primary) : "";
     }
 
     /// <summary>Reports that this silo was declared dead. Streams still work until the next silo starts.</summary>
