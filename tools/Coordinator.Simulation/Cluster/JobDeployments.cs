@@ -7,11 +7,12 @@ namespace Coordinator.Simulation.Cluster;
 /// <summary>
 /// Deploys a few instances of an application that runs scheduled jobs. Occasionally replaces an instance with an
 /// application version that has a different schedule. This class also kills instances, pauses and triggers jobs,
-/// forcibly releases the locks of job runs, and adjusts the silos' wall clocks.
+/// cancels waiting runs, forcibly releases the locks of job runs, and adjusts the silos' wall clocks.
 /// </summary>
 internal sealed class JobDeployments(SimulatedWorld world, Prng random)
 {
     private static readonly long[] PeriodsMs = [700, 1_100, 1_900, 3_100];
+    private static readonly JobChange[] Changes = [JobChange.Pause, JobChange.Resume, JobChange.Resume, JobChange.RunNow, JobChange.RunNow, JobChange.Remove];
 
     private readonly List<SimulatedJobHost> _instances = [];
     private long _latestClockMs;
@@ -26,6 +27,7 @@ internal sealed class JobDeployments(SimulatedWorld world, Prng random)
         for (int i = (int)random.Between(2, 3); i > 0; i--)
             Deploy();
         ChangeLater();
+        CancelLater();
     }
 
     /// <summary>Stops all instances gracefully.</summary>
@@ -50,6 +52,25 @@ internal sealed class JobDeployments(SimulatedWorld world, Prng random)
         Change();
         ChangeLater();
     });
+
+    /// <summary>Cancels waiting runs, which instances might be requesting at the same moment.</summary>
+    private void CancelLater() => world.Events.After(random.Between(200, 5_000) * 1_000, () =>
+    {
+        if (_isOver)
+            return;
+        Cancel(random.Pick(SimulatedJobHost.Jobs));
+        CancelLater();
+    });
+
+    private void Cancel(string job)
+    {
+        // Few runs wait for long, so some are requested right before their cancellation.
+        if (random.Chance(0.3))
+            Ask(new Command { ChangeJob = new ChangeJob { Name = job, Change = JobChange.RunNow } });
+
+        long waitingMs = world.Leader()?.Newest?.Machine?.State.Jobs.Find(job)?.Waiting?.Due.DueMs ?? 0;
+        Ask(new Command { ChangeJob = new ChangeJob { Name = job, Change = JobChange.CancelWaiting, DueUnixMs = random.Chance(0.5) ? waitingMs : 0 } });
+    }
 
     private void Change()
     {
@@ -76,8 +97,6 @@ internal sealed class JobDeployments(SimulatedWorld world, Prng random)
                 break;
         }
     }
-
-    private static readonly JobChange[] Changes = [JobChange.Pause, JobChange.Resume, JobChange.Resume, JobChange.RunNow, JobChange.RunNow, JobChange.Remove];
 
     private void Replace(Action<SimulatedJobHost> end)
     {

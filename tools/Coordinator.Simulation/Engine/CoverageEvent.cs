@@ -168,6 +168,7 @@ internal enum CoverageEvent
     RunStartedAgain,
     RunStartedBefore,
     RunInPause,
+    RunCanceled,
     RunOfReplacedSchedule,
     ScheduleStaysOut,
 

@@ -78,6 +78,7 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
             ({ PutJob: not null }, { Error: ErrorCode.ScheduleReplaced }) => CoverageEvent.ScheduleStaysOut,
             ({ AcquireLock.Run: not null }, { Error: ErrorCode.ScheduleReplaced }) => CoverageEvent.RunOfReplacedSchedule,
             (_, { Error: ErrorCode.JobPaused }) => CoverageEvent.RunInPause,
+            ({ ChangeJob.Change: JobChange.CancelWaiting }, { Error: ErrorCode.Ok, Token: > 0 }) => CoverageEvent.RunCanceled,
             _ => null,
         };
         if (what is { } happening)
