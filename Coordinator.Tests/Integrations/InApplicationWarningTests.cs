@@ -27,6 +27,20 @@ public sealed class InApplicationWarningTests(PostgresServer server) : InApplica
     }
 
     [Theory]
+    [InlineData(InstanceConnections.Direct)]
+    [InlineData(InstanceConnections.ThroughDatabase)]
+    public async Task The_status_shows_an_instance_by_its_client_name(InstanceConnections connections)
+    {
+        HostApplicationBuilder builder = Builder();
+        builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.ClientName = "checkout-1");
+        IHost instance = await StartAsync(builder);
+        await PutAsync(instance, "ready");
+
+        Assert.StartsWith("checkout-1", Assert.Single((await Of(instance).Cluster.DescribeAsync()).Peers).Silo, StringComparison.Ordinal);
+    }
+
+    [Theory]
     [Trait("Category", "Long")]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]

@@ -140,6 +140,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
             {
                 InApplicationClusterAccessor.Connect(options, silo.OpenSocketAsync);
                 availability.TakeoverProver = silo.TakeoverProver;
+                availability.ReadClientName = () => options.ClientName;
                 options.LocalServer = availability;
                 options.OpenRoute = availability.OpenRoute;
             });

@@ -38,6 +38,9 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
 
     public ITakeoverProver? TakeoverProver { get; set; }
 
+    /// <summary>Returns the name of the application's client, after the client's options have been created.</summary>
+    public Func<string> ReadClientName { get; set; } = () => InstanceNames.Default;
+
     public string? Route => Running is { Route: null } ? "" : RefreshRoute().Route;
 
     public bool IsForwardingStalled => RefreshRoute().IsForwardingStalled;

@@ -113,7 +113,8 @@ internal sealed class InstanceSiloRunner(
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping, lost);
         await DatabaseOwnership.WaitForSilosAsync(_tables, problem => lifecycle.Report(new(problem, InstanceFailureKind.Other)), ending.Token);
-        await using DatabaseTransportHost host = new(database, Server, _heartbeatTimeout, Guard.IsLostAsync, lifecycle, _quiet);
+        await using DatabaseTransportHost host =
+            new(InstanceNames.Unique(availability.ReadClientName()), database, Server, _heartbeatTimeout, Guard.IsLostAsync, lifecycle, _quiet);
         await ServeAsync(host, address: null, ending);
     }
 
@@ -121,7 +122,7 @@ internal sealed class InstanceSiloRunner(
     {
         await Interlocked.Exchange(ref _siloStopped, Task.CompletedTask);
         CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping, lost);
-        DirectInstanceHost direct = new(options, database, _tables, lifecycle, _log, ending);
+        DirectInstanceHost direct = new(options, database, _tables, lifecycle, _log, ending) { ClientName = availability.ReadClientName() };
         try
         {
             (OrleansHost host, IPAddress address) = await direct.StartAsync(Server, _heartbeatTimeout, admittedAt, IsReady, _quiet, lost);

@@ -27,6 +27,8 @@ internal sealed class DirectInstanceHost(
     private Task _monitoring = Task.CompletedTask;
     private OrleansHost? _host;
 
+    public required string ClientName { get; init; }
+
     /// <summary>Whether the instances have switched to communication through the database.</summary>
     public bool HasSwitched => _monitor is { Switched.IsCompleted: true };
 
@@ -49,8 +51,7 @@ internal sealed class DirectInstanceHost(
         DirectConnectionModeMonitor monitor = _monitor = new(tables, keys, address, isReady, lifecycle, yields, log);
         OrleansHostOptions orleans = new()
         {
-            // Locks and job runs show an instance by its client name, which has the same default.
-            SiloName = $"{Environment.MachineName}/{Environment.ProcessId}",
+            SiloName = ClientName == InstanceNames.Default ? ClientName : InstanceNames.Unique(ClientName),
             Address = address,
             SiloPort = ChoosePort(),
             Login = database.Login,

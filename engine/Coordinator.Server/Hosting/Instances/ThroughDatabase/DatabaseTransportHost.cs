@@ -35,11 +35,11 @@ internal sealed class DatabaseTransportHost : SiloHost
     /// <param name="isClusterLost">Returns whether the database no longer contains the instance's cluster.</param>
     /// <param name="loggers">The logger factory for the peers.</param>
     public DatabaseTransportHost(
-        InstanceDatabase database, ServerOptions options, TimeSpan heartbeatTimeout, Func<CancellationToken, Task<bool>> isClusterLost,
+        string name, InstanceDatabase database, ServerOptions options, TimeSpan heartbeatTimeout, Func<CancellationToken, Task<bool>> isClusterLost,
         InstanceLifecycleDriver lifecycle, ILoggerFactory loggers)
     {
         (_database, _isClusterLost, _lifecycle) = (database, isClusterLost, lifecycle);
-        _router = new InstanceRequestRouter(options, e => _failed.TrySetException(e), loggers) { Problem = () => lifecycle.Status.Problem };
+        _router = new InstanceRequestRouter(name, options, e => _failed.TrySetException(e), loggers) { Problem = () => lifecycle.Status.Problem };
         _heartbeats = new PrimaryHeartbeatMonitor(heartbeatTimeout, () => _router.Peers is { IsSuspended: true });
         _stopped = Task.Delay(Timeout.Infinite, _stopping.Token);
         _draining = _stopped.InCallerContext().WaitAsync(lifecycle.Draining);

@@ -45,9 +45,9 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
     private long _reportedAt;
 
     /// <param name="fail">Receives the error if the primary instance belongs to another cluster.</param>
-    public InstanceRequestRouter(ServerOptions options, Action<Exception> fail, ILoggerFactory loggers)
+    public InstanceRequestRouter(string name, ServerOptions options, Action<Exception> fail, ILoggerFactory loggers)
     {
-        (_options, _fail, _loggers) = (options, fail, loggers);
+        (Name, _options, _fail, _loggers) = (name, options, fail, loggers);
         _context = InstanceLink.Context(
             new LinkHandlers
             {
@@ -68,8 +68,8 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
         _gateways = [.. _others.Select((others, group) => new DatabaseTransportGateway(group, LeaderTimeout, others, this))];
     }
 
-    /// <summary>The default client name, with a suffix that distinguishes processes with the same ID.</summary>
-    public string Name { get; } = $"{Environment.MachineName}/{Environment.ProcessId}/{Guid.NewGuid().ToString()[..4]}";
+    /// <summary>The unique name of this instance.</summary>
+    public string Name { get; }
 
     /// <summary>Completes with the cluster id when it is known.</summary>
     public Task<Guid> Bootstrapped => _bootstrapped.Task;
