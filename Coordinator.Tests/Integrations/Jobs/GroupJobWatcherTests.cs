@@ -3,6 +3,8 @@ using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 using Coordinator.Hosting;
 using Coordinator.Hosting.Planning;
+using Coordinator.Tests.Client;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Integrations.Jobs;
@@ -32,6 +34,22 @@ public sealed class GroupJobWatcherTests : JobTest
         await stopping.CancelAsync();
 
         Task<long> PutAsync(string name) => client.Jobs.FollowAsync(new PutJob { Name = name, Schedule = "1h" }, CancellationToken.None);
+    }
+
+    [Fact]
+    public async Task A_watch_that_keeps_failing_logs_one_warning()
+    {
+        const int MissingGroup = 7;
+        RecordedLog log = new();
+        GroupJobWatcher watcher = new(Cluster.CreateClient().Jobs, MissingGroup, Cluster.Time, log, new JobEventLogger(log));
+        using CancellationTokenSource stopping = new();
+
+        watcher.Follow(New("first"), session: 1, stopping.Token);
+        for (int i = 0; i < 100 && log.Lines.Count(line => line.Id == 4274) < 3; i++)
+            await Cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+
+        Assert.Equal([LogLevel.Warning, LogLevel.Debug, LogLevel.Debug], log.Lines.Where(line => line.Id == 4274).Select(line => line.Level).Take(3));
+        await stopping.CancelAsync();
     }
 
     [Fact]

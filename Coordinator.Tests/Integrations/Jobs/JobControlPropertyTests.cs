@@ -219,6 +219,9 @@ public sealed class JobControlPropertyTests
         {
             DateTimeOffset stopped = Now;
             await _instance.DisposeAsync();
+            // The request then starts after due times that were missed.
+            if (_actions.Next(2) == 0)
+                await RunNowAsync();
             await Cluster.SkipAsync(_actions.Next(1, 25) * Minute);
             await DeployAsync();
             _model.WasDown(stopped, Now);

@@ -69,6 +69,24 @@ public sealed class JobControlTests : JobTest
         Assert.EndsWith("the next run starts when the current run ends.", one.Log.Lines.Single(line => line.Id == 4265).Text, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(Overlap.Wait)]
+    [InlineData(Overlap.Stop)]
+    public async Task A_due_time_that_is_listed_as_missed_does_not_start_after_another_run(Overlap overlap)
+    {
+        void Configure(ScheduledJobOptions job) => (job.OnMissedRuns, job.OnOverlap) = (MissedRuns.Skip, overlap);
+        await (await StartAsync("one", Configure)).DisposeAsync();
+        await Cluster.CreateClient().Jobs.RunNowAsync(Name);
+        await Cluster.SkipAsync(70 * Minute);
+
+        await StartAsync("two", Configure);
+        await Cluster.SkipAsync(5 * Minute);
+
+        SkippedRunsDescription skipped = Assert.Single((await DescribeAsync()).Skipped);
+        Assert.Equal((Midnight + Hour, JobSkipReason.Missed), (skipped.First, skipped.Reason));
+        Assert.InRange(Assert.Single(Work.Due), Midnight, Midnight + Minute);
+    }
+
     [Fact]
     public async Task A_run_that_succeeds_during_a_shutdown_logs_no_error()
     {

@@ -493,6 +493,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
             InForceSince = _scheduleSince.At,
             Earlier = [.. info.EarlierSchedules.Select(PeriodOf).OfType<SchedulePeriod>()],
             DueAfter = dueAfter > startedUpTo ? dueAfter : startedUpTo,
+            RecordedUntil = TimeOf(info.AccountedUnixMs),
             IsPaused = info.Paused,
             IsRunning = info.Run is not null,
             Queued = [TimeOf(info.QueuedDueUnixMs), TimeOf(_queued.Last)],

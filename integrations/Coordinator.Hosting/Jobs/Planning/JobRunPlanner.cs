@@ -53,7 +53,12 @@ internal static class JobRunPlanner
         DateTimeOffset? last = timeline.UpTo(now);
         if (last is null || last <= (job.WasDuringLostRun(last.Value) ? job.DueAfter : floor))
             return null;
-        return rules.OnMissedRuns == MissedRuns.Skip && !job.Queued.Contains(last.Value) && now - Later(last.Value, job.FreeSince) > OnTime ? null : last;
+        if (rules.OnMissedRuns != MissedRuns.Skip || job.Queued.Contains(last.Value))
+            return last;
+
+        // A due time can wait for the end of a run, unless it was already recorded as skipped when that run started.
+        DateTimeOffset startableSince = last <= job.RecordedUntil ? last.Value : Later(last.Value, job.FreeSince);
+        return now - startableSince > OnTime ? null : last;
     }
 
     /// <summary>
@@ -133,6 +138,9 @@ internal sealed record ClusterJobState
 
     /// <summary>The cutoff time for scheduled runs. Only runs that are due after this time can be started.</summary>
     public DateTimeOffset DueAfter { get; init; }
+
+    /// <summary>The time up to which the cluster has recorded each due time as started or skipped.</summary>
+    public DateTimeOffset RecordedUntil { get; init; }
 
     public bool IsPaused { get; init; }
 
