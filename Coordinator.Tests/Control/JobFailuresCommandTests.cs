@@ -68,6 +68,28 @@ public sealed class JobFailuresCommandTests
     }
 
     [Fact]
+    public async Task A_pause_of_all_partitions_offers_the_command_that_cancels_their_waiting_runs()
+    {
+        await using StateMachineGateway group = new() { UnixMs = Night.ToUnixTimeMilliseconds() };
+        JobGroup jobs = new(group.Log);
+        long session = jobs.Follow("@manual");
+        string[] waiting = ["billing/a", "billing/b", "billing-other"];
+        foreach (string name in waiting.Append("billing/idle"))
+            jobs.Put(session, job: name);
+        Array.ForEach(waiting, name => jobs.Change(JobChange.RunNow, name));
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
+
+        string notice = (await RunAsync(silo, "pause", "billing", "--partitions")).Error;
+        string offer = Assert.Single(notice.Split('"'), text => text.StartsWith("coordctl job ", StringComparison.Ordinal));
+        CoordctlResult canceled = await RunAsync(silo, offer.Split(' ')[2..]);
+
+        Assert.Equal(("coordctl job cancel-waiting billing --partitions", 0), (offer, canceled.Code));
+        Assert.Contains("applied to 2 of 3 jobs", canceled.Error, StringComparison.Ordinal);
+        Assert.Equal([false, false, true], waiting.Select(name => jobs.Info(name)!.Pending is not null));
+        Assert.Equal(1, (await RunAsync(silo, "cancel-waiting", "billing", "--partitions")).Code);
+    }
+
+    [Fact]
     public async Task Before_the_upgrade_is_confirmed_the_commands_name_the_required_level()
     {
         await using StateMachineGateway group = new(state: CoordinationState.Create(

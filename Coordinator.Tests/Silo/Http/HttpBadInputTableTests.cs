@@ -54,7 +54,10 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
         RouteInput input = HttpBadInputTable.Routes[route];
         if (!HasBody(route))
             return;
-        string withNulls = input.Fields.Where(field => !input.Valid.Contains($"\"{field.Name}\":", StringComparison.Ordinal))
+
+        // Without "dueAt", this route cancels all waiting runs, so it rejects a null.
+        string withNulls = input.Fields.Where(field => (route, field.Name) is not ("POST /v1/jobs/{name}/cancel-waiting", "dueAt"))
+            .Where(field => !input.Valid.Contains($"\"{field.Name}\":", StringComparison.Ordinal))
             .Aggregate(input.Valid, (json, field) => With(json, field.Name, "null"));
         await SendAsync(route, withNulls);
         AssertReached(route);

@@ -117,6 +117,8 @@ public sealed class HttpJobTests : IAsyncLifetime
             await PostAsync("rerun", $""" "dueAt":"2020-01-01T0{hour}:00:00Z" """);
         Assert.True((await GetAsync()).GetProperty("cancelable").GetBoolean());
 
+        foreach (string unset in (string[])["null", "\"\""])
+            Assert.Contains("must be a time", (await SendAsync("cancel-waiting", $"\"dueAt\":{unset}")).Text, StringComparison.Ordinal);
         Assert.Equal(1, (await PostAsync("cancel-waiting", """ "dueAt":"2020-01-01T02:00:00Z" """)).GetProperty("canceled").GetInt32());
         Assert.Equal(2, (await _silo.SendAsync("POST", $"{Job}/cancel-waiting")).Json.GetProperty("canceled").GetInt32());
 

@@ -32,7 +32,7 @@ internal static class JobCancelWaitingCommand
 
             await Console.Error.WriteLineAsync(
                 CommandOutputWriter.Printable($"coordctl: canceled {count} waiting {(count == 1 ? "run" : "runs")} of {jobName}."));
-            await WaitingRunNotice.WriteAsync(client.Jobs, jobName, isPrefix: false, selects: null, cancelled);
+            await WaitingRunNotice.WriteForJobAsync(client.Jobs, jobName, cancelled);
             return count > 0 ? ExitCode.Done : ExitCode.No;
         });
         return cancel;

@@ -142,11 +142,9 @@ internal static class JobCommands
         return command;
     }
 
-    public static Task ReportWaitingRunsAsync(CoordinatorClient client, ParseResult parsed, CancellationToken cancelled)
-    {
-        bool isPrefix = parsed.GetValue(Partitions);
-        return WaitingRunNotice.WriteAsync(client.Jobs, isPrefix ? PartitionPrefixOf(parsed) : parsed.GetRequiredValue(Name), isPrefix, null, cancelled);
-    }
+    public static Task ReportWaitingRunsAsync(CoordinatorClient client, ParseResult parsed, CancellationToken cancelled) => parsed.GetValue(Partitions)
+        ? WaitingRunNotice.WriteForPartitionsAsync(client.Jobs, PartitionPrefixOf(parsed), cancelled)
+        : WaitingRunNotice.WriteForJobAsync(client.Jobs, parsed.GetRequiredValue(Name), cancelled);
 
     private static string PartitionPrefixOf(ParseResult parsed) => $"{parsed.GetRequiredValue(Name).TrimEnd('/')}/";
 

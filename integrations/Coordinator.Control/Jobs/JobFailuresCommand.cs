@@ -77,7 +77,7 @@ internal static class JobFailuresCommand
         int code = await ChangeAsync("dismissed", failures, jobs.DismissFailureAsync, cancelled);
         HashSet<(string, DateTimeOffset)> dismissed = [.. failures.Select(failure => (failure.JobName, failure.Run.ScheduledFor))];
         if (failures.Exists(failure => failure.IsRetrying))
-            await WaitingRunNotice.WriteAsync(jobs, prefix, isPrefix: true, (job, due) => dismissed.Contains((job, due)), cancelled);
+            await WaitingRunNotice.WriteForRunsAsync(jobs, prefix, (job, due) => dismissed.Contains((job, due)), cancelled);
         return code;
     }
 

@@ -24,22 +24,38 @@ internal static class WaitingRunNotice
         return $"attempt {run.Attempt} for {HumanTimeFormat.Format(run.ScheduledFor)} ({kind}{wait})";
     }
 
-    /// <summary>Writes the notice for the jobs that a command has just changed.</summary>
-    /// <param name="name">The name of one job, or with <paramref name="isPrefix"/> the prefix of several jobs.</param>
-    /// <param name="selects">Selects the due times of a job that the command concerned. The default is all.</param>
-    public static async Task WriteAsync(
-        CoordinatorJobs jobs, string name, bool isPrefix, Func<string, DateTimeOffset, bool>? selects, CancellationToken cancelled)
+    /// <summary>Writes the notice for a job that a command has just changed.</summary>
+    public static Task WriteForJobAsync(CoordinatorJobs jobs, string name, CancellationToken cancelled) =>
+        WriteAsync(async () => await jobs.GetAsync(name, cancelled) is { } job ? [job] : [], selects: null, sharedOffer: null);
+
+    /// <summary>Writes the notice for all partitions of a job, with one command that cancels all their runs.</summary>
+    /// <param name="prefix">The name of the job, followed by a slash.</param>
+    public static Task WriteForPartitionsAsync(CoordinatorJobs jobs, string prefix, CancellationToken cancelled) => WriteAsync(
+        () => ListAsync(jobs, prefix, cancelled), selects: null,
+        $"coordctl: to cancel the waiting runs of all partitions, run \"coordctl job cancel-waiting {prefix[..^1]} --partitions\".");
+
+    /// <summary>Writes the notice for some due times of the jobs under a prefix.</summary>
+    /// <param name="selects">Selects the due times of a job that the command concerned.</param>
+    public static Task WriteForRunsAsync(CoordinatorJobs jobs, string prefix, Func<string, DateTimeOffset, bool> selects, CancellationToken cancelled) =>
+        WriteAsync(() => ListAsync(jobs, prefix, cancelled), selects, sharedOffer: null);
+
+    private static async Task<List<JobDescription>> ListAsync(CoordinatorJobs jobs, string prefix, CancellationToken cancelled) =>
+        await jobs.ListAsync(prefix, abandoned: true, cancelled).ToListAsync(cancelled);
+
+    /// <param name="sharedOffer">A line that replaces the offer for each job, or null.</param>
+    private static async Task WriteAsync(Func<Task<List<JobDescription>>> read, Func<string, DateTimeOffset, bool>? selects, string? sharedOffer)
     {
         try
         {
-            JobDescription?[] changed = isPrefix
-                ? [.. await jobs.ListAsync(name, abandoned: true, cancelled).ToListAsync(cancelled)]
-                : [await jobs.GetAsync(name, cancelled)];
-            List<string[]> notices = [.. changed.OfType<JobDescription>().Select(job => LinesOf(job, selects).ToArray()).Where(lines => lines.Length > 0)];
+            List<JobDescription> changed = await read();
+            List<string[]> notices = [.. changed.Select(job => LinesOf(job, selects, offers: sharedOffer is null).ToArray()).Where(lines => lines.Length > 0)];
+
             foreach (string line in notices.Take(MaxListedJobs).SelectMany(lines => lines))
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(line));
             if (notices.Count > MaxListedJobs)
                 await Console.Error.WriteLineAsync($"coordctl: {notices.Count - MaxListedJobs} more jobs have such runs. Run \"coordctl jobs\" to list them.");
+            if (sharedOffer is not null && changed.Any(job => job.IsCancelable && FindStartable(job).Any()))
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(sharedOffer));
         }
         // The change has succeeded, and does not require the permission to observe the job.
         catch (Exception e) when (e is CoordinatorException or TimeoutException)
@@ -49,7 +65,7 @@ internal static class WaitingRunNotice
         }
     }
 
-    private static IEnumerable<string> LinesOf(JobDescription job, Func<string, DateTimeOffset, bool>? selects)
+    private static IEnumerable<string> LinesOf(JobDescription job, Func<string, DateTimeOffset, bool>? selects, bool offers)
     {
         if (job.Run is { IsStopRequested: false } active && selects?.Invoke(job.Name, active.ScheduledFor) != false)
         {
@@ -70,7 +86,8 @@ internal static class WaitingRunNotice
         }
         if (runs.Length > MaxListedRuns)
             yield return $"  and {runs.Length - MaxListedRuns} more";
-        yield return $"  {OfferOf(job, runs)}";
+        if (offers || !job.IsCancelable)
+            yield return $"  {OfferOf(job, runs)}";
     }
 
     private static string OfferOf(JobDescription job, PendingRunDescription[] runs)

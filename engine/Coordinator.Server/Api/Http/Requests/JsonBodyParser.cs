@@ -11,7 +11,8 @@ namespace Coordinator.Server.Http;
 /// </summary>
 internal static class JsonBodyParser
 {
-    public static async Task<RequestFields> ReadAsync(HttpContext context, int maxBytes)
+    /// <param name="notNull">An optional field for which null is an invalid value.</param>
+    public static async Task<RequestFields> ReadAsync(HttpContext context, int maxBytes, string? notNull = null)
     {
         Dictionary<string, RequestField> fields = new(StringComparer.Ordinal);
         RequestFields result = new(fields, untyped: false);
@@ -21,7 +22,7 @@ internal static class JsonBodyParser
             result.Reject(ErrorCode.RequestTooLarge, $"The request body exceeds the limit of {maxBytes} bytes.");
         }
         else if (!body.Value.IsEmpty
-            && (ContentTypeProblem(context.Request) ?? Parse(body.Value, fields)) is { } rejection)
+            && (ContentTypeProblem(context.Request) ?? Parse(body.Value, fields, notNull)) is { } rejection)
         {
             result.Reject(rejection.Code, rejection.Message);
         }
@@ -57,7 +58,7 @@ internal static class JsonBodyParser
             $"The content type \"{contentType}\" is not supported. Send JSON (with curl, add -H 'Content-Type: application/json').");
     }
 
-    private static RequestRejection? Parse(ReadOnlyMemory<byte> body, Dictionary<string, RequestField> fields)
+    private static RequestRejection? Parse(ReadOnlyMemory<byte> body, Dictionary<string, RequestField> fields, string? notNull = null)
     {
         if (JsonEncodingDetector.Read(body, out ReadOnlyMemory<byte> utf8) is { } rejection)
             return rejection;
@@ -67,7 +68,7 @@ internal static class JsonBodyParser
                 JsonDocument.Parse(utf8, new JsonDocumentOptions { AllowDuplicateProperties = false, MaxDepth = 8 });
             if (document.RootElement.ValueKind != JsonValueKind.Object)
                 return new RequestRejection(ErrorCode.InvalidRequest, "The request body must be a JSON object.");
-            Add(document.RootElement, fields);
+            Add(document.RootElement, fields, notNull);
             return null;
         }
         catch (JsonException e)
@@ -90,9 +91,9 @@ internal static class JsonBodyParser
     }
 
     // Skip null values, which many serializers write for unset properties.
-    private static void Add(JsonElement value, Dictionary<string, RequestField> fields)
+    private static void Add(JsonElement value, Dictionary<string, RequestField> fields, string? notNull = null)
     {
-        foreach (JsonProperty property in value.EnumerateObject().Where(one => one.Value.ValueKind != JsonValueKind.Null))
+        foreach (JsonProperty property in value.EnumerateObject().Where(one => one.Value.ValueKind != JsonValueKind.Null || one.Name == notNull))
             fields.Add(property.Name, FieldOf(property.Value));
     }
 

@@ -32,7 +32,8 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
     private HttpRoute ToRoute(string verb, JobChange change, OpenApiRouteDescription operation) => new(
         "POST", $"{One}/{verb}", operation, HttpRoute.WithName(async (context, target, name) =>
         {
-            RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
+            // A script's unset variable must not turn the cancellation of one run into that of all runs.
+            RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax, notNull: change == JobChange.CancelWaiting ? "dueAt" : null);
             Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
             command.ChangeJob = new ChangeJob { Name = name, Change = change, KeepRetry = change == JobChange.RunNow };
             if (change is JobChange.Rerun or JobChange.DismissFailure || (change == JobChange.CancelWaiting && fields.Has("dueAt")))

@@ -38,7 +38,7 @@ internal static class JobOpenApiOperations
 
     public static readonly OpenApiRouteDescription CancelWaiting = new(
         "cancelWaitingJobRuns", "Cancels waiting retries, reruns and requested runs.", Json<JobResultJson>(["canceled"]),
-        [Time("dueAt", "Cancels only the run for this scheduled time."), .. OptionalSession], JobNotFound);
+        [Time("dueAt", "Cancels only the run for this scheduled time. A null is rejected."), .. OptionalSession], JobNotFound);
 
     public static readonly OpenApiRouteDescription ListFailures = new(
         "listJobFailures", "Lists unresolved failures, most recent first.", Json<JobFailurePageJson>(),
