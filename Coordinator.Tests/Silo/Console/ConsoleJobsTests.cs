@@ -19,7 +19,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
 
     private static readonly long Hour = 3600 * StateGroup.Second;
 
-    private readonly StateMachineGateway _group = new();
+    private StateMachineGateway _group = new();
     private HttpTestSilo _silo = null!;
     private DateTimeOffset _now;
     private JobGroup _jobs = null!;
@@ -213,12 +213,59 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         Assert.Equal(left == 0, _jobs.Info()!.Pending is null);
     }
 
+    [ChromiumTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Pausing_all_jobs_cancels_their_waiting_runs_only_on_request(bool cancels)
+    {
+        string[] names = ["billing/a", "billing/b", "stock/count"];
+        foreach (string name in names)
+        {
+            Schedule(name, "@daily", TimeSpan.FromHours(5));
+            _jobs.Change(JobChange.RunNow, name);
+        }
+        _jobs.Change(JobChange.Pause, "billing/b");
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs?prefix=billing%2F"));
+
+        await Button(page, "Pause all…").ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("2 waiting runs will still start");
+        await page.GetByLabel("Also cancel the waiting runs").SetCheckedAsync(cancels);
+        await Button(page, "Pause jobs").ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
+        Assert.Equal([true, true, false], names.Select(name => _jobs.Info(name)!.Paused));
+        Assert.Equal([cancels, cancels, false], names.Select(name => _jobs.Info(name)!.Pending is null));
+    }
+
+    [ChromiumFact]
+    public async Task Before_the_upgrade_is_confirmed_a_dialog_lists_the_waiting_runs_and_names_the_required_level()
+    {
+        await DisposeAsync();
+        _group = new(state: CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: FeatureLevels.JobCancellation - 1));
+        await InitializeAsync();
+        IPage page = await OpenJobWithTwoRerunsAsync();
+        await Expect(Button(page, "Cancel waiting runs…")).ToBeDisabledAsync();
+        await Expect(Button(page, "Cancel…").First).ToBeDisabledAsync();
+
+        foreach (string button in (string[])["Pause…", "Stop run…", "Dismiss…"])
+        {
+            await Button(page, button).ClickAsync();
+            ILocator dialog = page.GetByRole(AriaRole.Dialog);
+            await Expect(dialog).ToContainTextAsync("will still start");
+            await Expect(dialog).ToContainTextAsync("requires feature level 15");
+            await Expect(dialog.GetByRole(AriaRole.Checkbox)).ToHaveCountAsync(0);
+            await page.Keyboard.PressAsync("Escape");
+        }
+    }
+
     [ChromiumFact]
     public async Task One_or_all_waiting_runs_can_be_canceled()
     {
         IPage page = await OpenJobWithTwoRerunsAsync();
         long second = _jobs.Info()!.AlsoPending[0].DueUnixMs;
 
+        await DoAsync(page, "Cancel waiting runs…", "Keep runs");
         await Button(page, "Cancel…").First.ClickAsync();
         await Button(page, "Cancel run").ClickAsync();
         await Expect(Button(page, "Cancel…")).ToHaveCountAsync(1);

@@ -6,11 +6,12 @@ import { button, note } from './words.js';
 /**
  * @param body the exact effect of the action
  * @param fields { name, title, hint, value, required }, with `options` for a select or `suggestions` for a text input
+ * @param decline the label of the button that closes the dialog without the action
  * @param run performs the action with the field values; if it throws, the dialog shows the error and stays open
  * @param alternativeTo returns the { confirm, run } of an action to offer after an error, if there is one
  * @returns whether the action was performed
  */
-export function ask({ title, body, fields = [], confirm, tone = 'main', run, alternativeTo }) {
+export function ask({ title, body, fields = [], confirm, decline = 'Cancel', tone = 'main', run, alternativeTo }) {
   const opener = document.activeElement;
   const dialog = document.body.appendChild(document.createElement('dialog'));
   dialog.setAttribute('aria-labelledby', 'dialog-title');
@@ -60,7 +61,7 @@ export function ask({ title, body, fields = [], confirm, tone = 'main', run, alt
           { class: 'actions' },
           h('button', { type: 'submit', class: tone, disabled: state.isBusy }, state.isBusy ? 'Working…' : confirm),
           // A request that has been sent cannot be canceled.
-          h('button', { type: 'button', onClick: () => dialog.close(), disabled: state.isBusy, autofocus: fields.length === 0 }, 'Cancel'),
+          h('button', { type: 'button', onClick: () => dialog.close(), disabled: state.isBusy, autofocus: fields.length === 0 }, decline),
         ),
       ),
     );

@@ -75,6 +75,7 @@ const confirmCancel = (job, run, refresh) =>
       ),
     ],
     confirm: run ? 'Cancel run' : 'Cancel runs',
+    decline: run ? 'Keep run' : 'Keep runs',
     tone: 'danger',
     run: () => cancelWaiting(job.name, run?.dueAt).finally(refresh),
   });
