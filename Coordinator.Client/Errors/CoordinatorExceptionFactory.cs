@@ -26,4 +26,8 @@ internal static class CoordinatorExceptionFactory
     /// </summary>
     public static string Describe(ErrorCode code, string message) =>
         code != ErrorCode.NoQuorum ? $"{code}. {message}".TrimEnd() : message.Length > 0 ? message : ErrorText.Of(code);
+
+    /// <summary>Returns the message of an exception without its code, for a response that has its own code.</summary>
+    public static string DetailOf(CoordinatorException error) =>
+        error.Message.StartsWith($"{error.Code}. ", StringComparison.Ordinal) ? error.Message[$"{error.Code}. ".Length..] : error.Message;
 }

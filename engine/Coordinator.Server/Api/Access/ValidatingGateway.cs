@@ -462,7 +462,7 @@ internal sealed class ValidatingGateway(
         // A step that precedes the request has failed, such as the validation of a setting.
         catch (Client.CoordinatorException e)
         {
-            return reject(e.Code, e.Message);
+            return reject(e.Code, Client.CoordinatorExceptionFactory.DetailOf(e));
         }
         catch (Exception e) when (!(e is OperationCanceledException && abandoned.IsCancellationRequested))
         {

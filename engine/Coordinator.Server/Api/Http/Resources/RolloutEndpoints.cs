@@ -154,7 +154,7 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
         }
         catch (CoordinatorException e)
         {
-            await ProblemDetailsWriter.WriteAsync(context, e.Code, e.Message);
+            await ProblemDetailsWriter.WriteAsync(context, e.Code, CoordinatorExceptionFactory.DetailOf(e));
             return;
         }
         await HttpResponseWriter.WriteAsync(context, type, response);
