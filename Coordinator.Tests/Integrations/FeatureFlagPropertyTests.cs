@@ -4,8 +4,8 @@ using Coordinator.Tests.Control;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// Generates flags in both schemas, in appsettings.json and two prefixes, and then imports and switches them. After
-/// each step, Microsoft.FeatureManagement evaluates what coordctl reported, or coordctl has named the source that wins.
+/// Generates flags in both schemas, in appsettings.json and two prefixes, and then imports, puts and switches them.
+/// After each step, Microsoft.FeatureManagement evaluates what coordctl reported, or coordctl has named the winner.
 /// </summary>
 [Trait("Category", "Slow")]
 public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>
@@ -30,9 +30,11 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
     /// <param name="Variants">0 for none, 1 for defaults only, and 2 for percentiles too.</param>
     private sealed record Definition(string Id, bool IsInList, bool IsEnabled, int[] Percentages, bool RequiresAll, int Variants)
     {
-        public static Definition Generate(Random random, string id)
+        public static Definition Generate(Random random, string id) => Generate(random, id, isInList: random.Next(3) == 0);
+
+        public static Definition Generate(Random random, string id, bool isInList)
         {
-            (bool isInList, bool isEnabled) = (random.Next(2) == 0, random.Next(4) > 0);
+            bool isEnabled = random.Next(3) > 0;
             int[] percentages = [.. Enumerable.Range(0, isInList || isEnabled ? random.Next(3) : 0).Select(_ => random.Next(20, 70))];
             return new Definition(id, isInList, isEnabled, percentages, percentages.Length > 1 && random.Next(2) == 0, isInList ? random.Next(3) : 0);
         }
@@ -84,6 +86,7 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
         private readonly string[] _sources = ["appsettings.json", application.Shared, application.Prod];
         private readonly Dictionary<(string Source, string Id, bool IsInList), Definition> _definitions = [];
         private readonly HashSet<(string Source, string Id)> _overrides = [];
+        private readonly HashSet<(string Source, string Id)> _turnedOff = [];
         private readonly List<string> _steps = [];
 
         private string Transcript => string.Join('\n', _steps);
@@ -100,11 +103,12 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
             {
                 (string prefix, string id, string other) = (_sources[random.Next(1, 3)], Ids[step % 3 / 2], Ids[1 - (step % 3 / 2)]);
                 FlagResults untouched = await application.EvaluateAsync(other);
-                await (random.Next(7) switch
+                await (random.Next(8) switch
                 {
                     0 or 1 => SwitchAsync("off", prefix, id),
                     2 => SwitchAsync("on", prefix, id),
                     3 => SwitchAsync("reset", prefix, id),
+                    4 => PutAsync(prefix, id, isOn: random.Next(2) == 0),
                     _ => ImportAsync(prefix, Definition.Generate(random, id)),
                 });
                 Assert.True(untouched == await application.EvaluateAsync(other), Transcript);
@@ -121,11 +125,28 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
             {
                 bool couldLose = !ReferenceEquals(InEffect(flag.Id), flag) || _overrides.Any(one => one.Id == flag.Id);
                 Assert.True(couldLose || warnings.Length == 0, Transcript);
+
+                bool defeatsOverride = prefix == application.Prod && ReferenceEquals(InEffect(flag.Id), flag) && flag.IsEnabled
+                    && _turnedOff.Contains((application.Shared, flag.Id)) && !_overrides.Contains((prefix, flag.Id));
+                Assert.True(!defeatsOverride || warnings.Contains($"override in {application.Shared}", StringComparison.Ordinal), Transcript);
                 return;
             }
             IEnumerable<string> winners = _overrides.Where(one => one.Id == flag.Id).Select(one => $"the override in {one.Source}")
                 .Concat(ReferenceEquals(InEffect(flag.Id), flag) ? [] : [SourceInEffect(flag.Id)!]);
             Assert.True(winners.Any(winner => warnings.Contains($"{winner} wins", StringComparison.Ordinal)), Transcript);
+        }
+
+        /// <summary>Switches a flag as scripts do, and checks that later imports replace the result.</summary>
+        private async Task PutAsync(string prefix, string id, bool isOn)
+        {
+            CoordctlResult result = await application.RunAsync("config", "put", $"{prefix}FeatureManagement/{id}", isOn ? "true" : "false");
+            _steps.Add($"put {prefix} {id} {isOn} => {result}");
+            bool isAsRequested = (await application.EvaluateAsync(id)).Count > 0 == isOn;
+            Assert.True(result.Code == 0 && (isAsRequested || result.Error.Contains(" wins", StringComparison.Ordinal)), Transcript);
+
+            if (InEffect(id) is { IsInList: true })
+                await ImportAsync(prefix, Definition.Generate(random, id, isInList: true));
+            await ImportAsync(prefix, Definition.Generate(random, id, isInList: false));
         }
 
         private async Task SwitchAsync(string action, string prefix, string id)
@@ -143,6 +164,11 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
                 _overrides.Remove((prefix, id));
             else
                 _overrides.Add((prefix, id));
+            if (action == "off")
+                _turnedOff.Add((prefix, id));
+            else
+                _turnedOff.Remove((prefix, id));
+
             JsonNode output = JsonNode.Parse(result.Output)!;
             string state = actual.Count switch { 0 => "off", FlagApplication.Users => "on", _ => "conditional" };
             Assert.True($"{output["states"]![0]!["state"]}" == state && (bool)output["verified"]! == (result.Code == 0), Transcript);
@@ -157,8 +183,12 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
 
             // Whatever has happened before, the flag has the filters and variants of its definition.
             bool isOn = _overrides.Any(one => one.Id == id) ? state != "off" : definition.IsEnabled;
-            Assert.True(result.Code == 0 && actual == await (definition with { IsEnabled = isOn }).EvaluateAsync(), Transcript);
+            Definition expected = isOn && definition is { IsInList: false, IsEnabled: false } ? HiddenByFalse(id) ?? definition : definition;
+            Assert.True(result.Code == 0 && actual == await (expected with { IsEnabled = isOn }).EvaluateAsync(), Transcript);
         }
+
+        private Definition? HiddenByFalse(string id) =>
+            _sources.Select(source => _definitions.GetValueOrDefault((source, id, false))).LastOrDefault(flag => flag is { IsEnabled: true });
 
         private Definition? InEffect(string id) => SourceInEffect(id) is { } source
             ? _definitions.GetValueOrDefault((source, id, true)) ?? _definitions[(source, id, false)]

@@ -5,9 +5,12 @@ using Coordinator.Client;
 using Coordinator.Client.Settings.Flags;
 using Coordinator.Configuration;
 using Coordinator.Contracts;
+using Coordinator.Tests.Client;
 using Coordinator.Tests.Control;
 using Coordinator.Tests.Silo;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using static Coordinator.Tests.Integrations.FlagApplication;
 using ConfigEntry = Coordinator.Client.ConfigEntry;
 
@@ -112,10 +115,121 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
         await _app.StartAsync(ListOf(Search(25)));
 
         await _app.RunAsync("config", "put", _app.Prod + key, "false");
-        Assert.Equal(await EvaluateFileAsync(ListOf(Search(25, isEnabled: false)), "Search"), await _app.EvaluateAsync("Search"));
+        Assert.Equal(0, (await _app.EvaluateAsync("Search")).Count);
 
         await _app.RunAsync("config", "put", _app.Prod + key, "true");
         Assert.Equal(await EvaluateFileAsync(ListOf(Search(25)), "Search"), await _app.EvaluateAsync("Search"));
+    }
+
+    [Theory]
+    [InlineData("FeatureManagement/Search")]
+    [InlineData("feature_management/feature_flags/Search/enabled")]
+    public async Task A_put_stores_no_override_that_outlasts_an_import(string key)
+    {
+        await _app.StartAsync(ListOf(Search(25)));
+        await _app.RunAsync("config", "put", _app.Prod + key, "false");
+
+        Assert.Equal("", await _app.ImportAsync(_app.Prod, ListOf(Search(60))));
+
+        Assert.Equal(await EvaluateFileAsync(ListOf(Search(60)), "Search"), await _app.EvaluateAsync("Search"));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_plain_true_turns_a_flag_on_for_all_users_without_an_override(bool isEnabled)
+    {
+        await _app.StartAsync(ListOf(Search(25, isEnabled)));
+        if (!isEnabled)
+            await _app.RunAsync("config", "put", $"{_app.Prod}FeatureManagement/Search", "false");
+
+        CoordctlResult put = await _app.RunAsync("config", "put", $"{_app.Prod}FeatureManagement/Search", "true");
+
+        Assert.Equal(Users, (await _app.EvaluateAsync("Search")).Count);
+        Assert.Matches("on for all users.*coordctl flag", put.Error);
+        Assert.DoesNotContain((await Stored.SnapshotAsync(_app.Prod)).Entries, FeatureFlagOverride.IsStoredIn);
+    }
+
+    [Fact]
+    public async Task A_put_switches_a_flag_for_an_instance_that_reports_only_IDs()
+    {
+        _app.WriteAppSettings(ListOf(Search(25, isEnabled: false)));
+        ReportInstance earlier =
+            new() { Instance = "old", Name = "old", Prefix = _app.Prod, NextMs = 60_000, ListsFeatureFlags = true, FeatureFlags = { "Search" } };
+        await group.Client.Cluster.RequestAsync(new ClusterRequest { ReportInstance = earlier }, CancellationToken.None);
+
+        foreach ((string value, int users) in new[] { ("false", 0), ("true", Users), ("false", 0) })
+        {
+            await _app.RunAsync("config", "put", $"{_app.Prod}FeatureManagement/Search", value);
+
+            using var settings = (ConfigurationRoot)await Task.Run(() => _app.AddSources(new ConfigurationBuilder()).Build());
+            Assert.Equal(users, (await EvaluateAsync(settings, "Search")).Count);
+            Assert.DoesNotContain((await Stored.SnapshotAsync(_app.Prod)).Entries, FeatureFlagOverride.IsStoredIn);
+        }
+    }
+
+    [Fact]
+    public async Task Removing_the_enabled_key_returns_a_flag_to_its_definition()
+    {
+        string key = $"{_app.Prod}feature_management/feature_flags/Search/enabled";
+        await _app.StartAsync(ListOf(Search(25)));
+        await _app.RunAsync("config", "put", key, "false");
+
+        await _app.RunAsync("config", "rm", key);
+
+        Assert.Empty((await Stored.SnapshotAsync(_app.Prod)).Entries);
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public async Task A_flag_turns_on_with_the_filter_that_a_plain_false_has_hidden(bool isInList, bool isStored)
+    {
+        string file = isInList ? ListOf(Search(10)) : Conditional;
+        await _app.StartAsync(isStored ? "{}" : file);
+        if (isStored)
+            await _app.ImportAsync(_app.Prod, file);
+        await _app.RunAsync("config", "put", $"{_app.Prod}FeatureManagement/Search", "false");
+
+        Assert.Equal(0, (await _app.RunAsync("flag", "on", "Search", "--prefix", _app.Prod)).Code);
+
+        Assert.Equal(await EvaluateFileAsync(file, "Search"), await _app.EvaluateAsync("Search"));
+    }
+
+    [Fact]
+    public async Task An_import_warns_that_it_wins_over_an_earlier_override()
+    {
+        await _app.StartAsync(ListOf(Search(25)));
+        await _app.RunAsync("flag", "off", "Search", "--prefix", _app.Shared);
+
+        string warnings = await _app.ImportAsync(_app.Prod, ListOf(Plain));
+
+        Assert.Contains($"override in {_app.Shared}", warnings, StringComparison.Ordinal);
+        Assert.Contains($"coordctl flag off Search --prefix \"{_app.Prod}\"", warnings, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_source_that_cannot_be_read_is_logged_once()
+    {
+        RecordedLog log = new();
+        UnreadableSource source = new();
+        await _app.StartAsync(ListOf(Search(25)), builder =>
+        {
+            builder.Configuration.Sources.Insert(0, source);
+            builder.Services.AddSingleton<ILoggerFactory>(log);
+        });
+        await _app.RunAsync("flag", "off", "Search", "--prefix", _app.Prod);
+
+        source.IsBroken = true;
+        foreach (string value in new[] { "1", "2", "3" })
+        {
+            await Stored.PutAsync($"{_app.Prod}Size", value);
+            await UntilAsync(() => Task.FromResult(_app.Configuration["Size"] == value));
+        }
+
+        // Each of the two prefixes has its own provider.
+        Assert.InRange(log.Lines.Count(line => line.Id == 4346), 1, 2);
     }
 
     [Fact]
@@ -185,6 +299,7 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
 
         HttpReply mistyped = await silo.SendAsync("POST", "/v1/flags/switch", $$"""{"prefix":"{{_app.Prod}}","id":"Serach","state":"off"}""");
         Assert.Equal(HttpStatusCode.NotFound, mistyped.Status);
+        Assert.StartsWith("No instance", mistyped.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
         Assert.Empty((await Stored.SnapshotAsync(_app.Prod)).Entries);
 
         HttpReply off = await silo.SendAsync("POST", "/v1/flags/switch", $$"""{"prefix":"{{_app.Prod}}","id":"Search","state":"off"}""");
@@ -216,4 +331,14 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
     private static string Search(int percentage, bool isEnabled = true, bool variants = true) =>
         $$"""{"id":"Search","enabled":{{(isEnabled ? "true" : "false")}},"conditions":{"client_filters":[{{Targeting(percentage)}}]}"""
         + (variants ? ""","variants":[{"name":"Old","configuration_value":"o"}],"allocation":{"default_when_disabled":"Old"}}""" : "}");
+
+    private sealed class UnreadableSource : ConfigurationProvider, IConfigurationSource
+    {
+        public bool IsBroken { get; set; }
+
+        public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
+
+        public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) =>
+            IsBroken && parentPath == "FeatureManagement" ? throw new NotSupportedException() : earlierKeys;
+    }
 }

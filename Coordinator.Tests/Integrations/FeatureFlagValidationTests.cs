@@ -2,6 +2,7 @@ using System.Text;
 using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Tests.Silo;
+using Microsoft.Extensions.Hosting;
 using Microsoft.FeatureManagement;
 using static Coordinator.Tests.Integrations.FlagApplication;
 
@@ -40,6 +41,31 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
             Assert.Matches($"Feature flag Search: [\\w:]*{field} must be", rejection.Message);
         }
         Assert.Empty((await group.Client.Configuration.SnapshotAsync(_app.Prod)).Entries);
+    }
+
+    [Theory]
+    [InlineData("""{"FeatureManagement":{"Beta":"off"}}""")]
+    [InlineData("""{"FeatureManagement":{"Beta":1}}""")]
+    [InlineData("""{"FeatureManagement":{"Beta":{"EnabledFor":"on"}}}""")]
+    public async Task A_mistyped_switch_in_the_earlier_schema_is_rejected(string file)
+    {
+        await _app.StartAsync("{}");
+
+        ReleaseRefusedException rejection = await Assert.ThrowsAsync<ReleaseRefusedException>(() => RollOutAsync(file));
+
+        Assert.Matches("Feature flag Beta: .* must be true or false", rejection.Message);
+    }
+
+    [Fact]
+    public async Task A_host_that_does_not_expose_its_options_still_validates_flags()
+    {
+        _app.WriteAppSettings("{}");
+        using IHost host = await Task.Run(() => new HostBuilder().ConfigureAppConfiguration(sources => _app.AddSources(sources)).Build());
+        await UntilAsync(async () => !(await _app.RunAsync("flag", "list", "--prefix", _app.Prod)).Error.Contains("unverified", StringComparison.Ordinal));
+
+        ReleaseRefusedException rejection = await Assert.ThrowsAsync<ReleaseRefusedException>(() => RollOutAsync(WithFilter(Targeting(110))));
+
+        Assert.Contains("DefaultRolloutPercentage must be", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -87,6 +113,7 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
         HttpReply off = await silo.SendAsync("POST", "/v1/flags/switch", $$"""{"prefix":"{{_app.Prod}}","id":"Search"}""");
 
         Assert.Equal("ReleaseNotChecked", put.Code);
+        Assert.DoesNotContain(put.Code!, put.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
         Assert.Contains("\"verified\":false", off.Text, StringComparison.Ordinal);
         await UntilAsync(async () => (await _app.EvaluateAsync("Search")).Count == 0);
     }

@@ -67,7 +67,7 @@ public static class ClusterRules
         }
         IEnumerable<string> texts =
             [report.Instance, report.Name, .. report.Labels, .. report.InvalidOptions, .. report.FeatureFlags, report.Flags?.LaterListSource ?? "",
-                .. report.Flags?.States.SelectMany(flag => new[] { flag.Id, flag.Source, flag.LaterSource }) ?? [],
+                .. report.Flags?.States.SelectMany(flag => new[] { flag.Id, flag.Source, flag.LaterSource, flag.EarlierOffSource }) ?? [],
                 .. report.Checked.SelectMany(one => one.Unhealthy.Prepend(one.Id)), .. report.Releases.SelectMany(one => new[] { one.Id, one.Key })];
         return texts.Select(ResourceName.LabelProblem).FirstOrDefault(found => found is not null) is { } label
             ? Invalid(label)

@@ -9,15 +9,25 @@ internal static class FeatureFlagPrecedence
 {
     /// <summary>Returns a warning, or null if the definition is in effect as far as is known.</summary>
     /// <param name="isInList">Whether the written definition is in feature_management.</param>
-    public static string? FindWinner(FeatureFlagInventory flags, string id, bool isInList)
-    {
-        if (flags.OverrideOf(id) is { } own)
-        {
-            return $"The flag {id} stays {(own.IsOn ? "on" : "off")}, because the override in {NameOf(flags.Prefix)} wins. "
-                + $"To remove the override, run coordctl flag reset {id} --prefix \"{flags.Prefix}\".";
-        }
+    public static string? FindWinner(FeatureFlagInventory flags, string id, bool isInList) =>
+        FindOwnOverride(flags, id) ?? Describe(flags, id, flags.Reports.Summaries.Select(same => WinnerIn(same, id, isInList)));
 
-        return Describe(flags, id, flags.Reports.Summaries.Select(same => WinnerIn(same, id, isInList)));
+    /// <summary>Returns a warning if the prefix has an override, which wins over each of its definitions.</summary>
+    public static string? FindOwnOverride(FeatureFlagInventory flags, string id) => flags.OverrideOf(id) is { } own
+        ? $"The flag {id} stays {(own.IsOn ? "on" : "off")}, because the override in {NameOf(flags.Prefix)} wins. "
+            + $"To remove the override, run coordctl flag reset {id} --prefix \"{flags.Prefix}\"."
+        : null;
+
+    /// <summary>Returns a warning if the prefix can turn on a flag that an earlier override has turned off.</summary>
+    public static string? FindEarlierOverride(FeatureFlagInventory flags, string id)
+    {
+        string[] sources =
+            [.. flags.Reports.Summaries.Select(same => FeatureFlagInstances.StateIn(same, id)?.EarlierOffSource ?? "").Where(source => source.Length > 0)];
+        if (sources.Length == 0 || flags.OverrideOf(id) is not null)
+            return null;
+
+        return $"The flag {id} was turned off by the override in {sources[0]}, but a definition in {NameOf(flags.Prefix)} takes precedence. "
+            + $"To keep the flag off, run coordctl flag off {id} --prefix \"{flags.Prefix}\".";
     }
 
     /// <summary>

@@ -25,13 +25,12 @@ internal sealed class FeatureFlagSwitcher(IRolloutStore store, TimeProvider time
 
     /// <summary>Stores or removes the override of a flag, and waits for the reports of the instances.</summary>
     /// <param name="isOn">The new state, or null to remove the override.</param>
-    /// <param name="isInList">Whether the caller knows that the flag is defined in feature_management.</param>
     /// <exception cref="CoordinatorException">
     /// No instance defines the flag, or the cluster rejected a request.
     /// </exception>
-    public async Task<FeatureFlagSwitchResult> SwitchAsync(string prefix, string id, bool? isOn, bool isInList, CancellationToken cancellationToken)
+    public async Task<FeatureFlagSwitchResult> SwitchAsync(string prefix, string id, bool? isOn, CancellationToken cancellationToken)
     {
-        long revision = await WriteAsync(prefix, id, isOn, isInList, cancellationToken).ConfigureAwait(false);
+        long revision = await WriteAsync(prefix, id, isOn, cancellationToken).ConfigureAwait(false);
         InstanceReports reports = await _reports.WaitAsync(prefix, revision, [id], awaitsUnknown: true, cancellationToken).ConfigureAwait(false);
         FeatureFlagSwitchResult result = FeatureFlagSwitchResult.Of(prefix, id, isOn, revision, reports);
 
@@ -42,7 +41,7 @@ internal sealed class FeatureFlagSwitcher(IRolloutStore store, TimeProvider time
     }
 
     /// <returns>The revision of the write, or 0 if there was no override to remove.</returns>
-    private async Task<long> WriteAsync(string prefix, string id, bool? isOn, bool isInList, CancellationToken cancellationToken)
+    private async Task<long> WriteAsync(string prefix, string id, bool? isOn, CancellationToken cancellationToken)
     {
         for (int attempt = 0; attempt < MaxAttempts; attempt++)
         {
@@ -53,7 +52,7 @@ internal sealed class FeatureFlagSwitcher(IRolloutStore store, TimeProvider time
                     $"No instance that uses \"{prefix}\" defines the feature flag {id}, so nothing was changed. Check the ID with coordctl flag list.");
             }
 
-            Step[] puts = PutsFor(flags, id, isOn, isInList);
+            Step[] puts = PutsFor(flags, id, isOn);
             IReadOnlyList<ConfigEntry> stored = flags.OverrideEntriesOf(id);
             string[] keys = [.. stored.Select(entry => entry.Key).Union(puts.Select(KeyOf))];
             if (keys.Length == 0)
@@ -69,13 +68,13 @@ internal sealed class FeatureFlagSwitcher(IRolloutStore store, TimeProvider time
         throw new ConditionFailedException($"The feature flag {id} was not switched, because other clients keep switching it. Try again.");
     }
 
-    private static Step[] PutsFor(FeatureFlagInventory flags, string id, bool? isOn, bool isInList)
+    private static Step[] PutsFor(FeatureFlagInventory flags, string id, bool? isOn)
     {
         if (isOn is not { } state)
             return [];
 
         Step put = FeatureFlagOverride.Put(flags.Prefix, id, state);
-        Step? fallback = state ? null : FeatureFlagOverride.PutFallback(flags, id, flags.Defines(id) ?? isInList);
+        Step? fallback = state ? null : FeatureFlagOverride.PutFallback(flags, id, isInList: flags.Defines(id) is true);
         return fallback is null ? [put] : [put, fallback];
     }
 

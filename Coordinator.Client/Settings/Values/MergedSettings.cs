@@ -31,6 +31,11 @@ internal sealed class MergedSettings : IDictionary<string, string?>
     /// <summary>The settings that <see cref="With"/> created these from, or null.</summary>
     public MergedSettings? Original { get; private init; }
 
+    /// <summary>
+    /// The settings without the keys that are a plain false. They include the flag conditions that such keys hide.
+    /// </summary>
+    public Lazy<MergedSettings>? WithoutFalseKeys { get; init; }
+
     public int Count => Enumerate().Count();
 
     public bool IsReadOnly => false;

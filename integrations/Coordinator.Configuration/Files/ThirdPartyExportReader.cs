@@ -39,8 +39,15 @@ internal static class ThirdPartyExportReader
     /// Recognizes the KVSet profile of Azure App Configuration, in which an item's value is optional. A file with
     /// unknown members is such an export only if an item has a mark that ordinary settings lack.
     /// </summary>
-    private static bool IsKeyValueSet(JsonElement root) => KeyedItemsOf(root) is { Length: > 0 } items
-        && ((UnknownMembersOf(root).Length == 0 && items.All(HasOnlyAzureMembers)) || items.Any(IsMarkedByAzure));
+    private static bool IsKeyValueSet(JsonElement root)
+    {
+        JsonElement[] items = KeyedItemsOf(root);
+        if (items.Length == 0)
+            return false;
+
+        bool hasOnlyKnownMembers = UnknownMembersOf(root).Length == 0 && items.All(HasOnlyAzureMembers);
+        return hasOnlyKnownMembers || items.Any(IsMarkedByAzure);
+    }
 
     /// <summary>
     /// Returns the items of the list "items" if each has a key and no structured value, and else none.
@@ -58,8 +65,14 @@ internal static class ThirdPartyExportReader
     private static bool HasOnlyAzureMembers(JsonElement item) => item.EnumerateObject()
         .All(member => member.Name is "key" or "value" or "label" or "content_type" or "tags" or "description" or "etag" or "locked" or "last_modified");
 
-    private static bool IsMarkedByAzure(JsonElement item) => TextOf(item, "key")!.StartsWith(".appconfig.", StringComparison.Ordinal)
-        || (Has(item, "value") && (Has(item, "content_type") || (item.TryGetProperty("tags", out JsonElement tags) && tags.ValueKind == JsonValueKind.Object)));
+    private static bool IsMarkedByAzure(JsonElement item)
+    {
+        bool hasReservedKey = TextOf(item, "key")!.StartsWith(".appconfig.", StringComparison.Ordinal);
+        bool hasTags = item.TryGetProperty("tags", out JsonElement tags) && tags.ValueKind == JsonValueKind.Object;
+        bool hasMetadata = hasTags || Has(item, "content_type");
+
+        return hasReservedKey || (Has(item, "value") && hasMetadata);
+    }
 
     private static string UnknownMembersOf(JsonElement root) =>
         string.Join(", ", root.EnumerateObject().Where(member => member.Name is not ("items" or "etag" or "$schema")).Select(member => $"\"{member.Name}\""));

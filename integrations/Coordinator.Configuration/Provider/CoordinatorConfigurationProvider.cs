@@ -77,7 +77,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _application = new SettingsChangeNotifier(Notify, _rollouts.FindSecrets, _log);
         _exit = new InstanceExitReporter(_rollouts, own, () => new CoordinatorClient(client));
         Data = new MergedSettings();
-        _published = new FlagOverridePublisher(this, earlier, settings => Data = settings, OnReload, _rollouts.ConfigurationChanged, _log);
+        _published = new FlagOverridePublisher(
+            this, earlier, settings => Data = settings, OnReload, _rollouts.ConfigurationChanged, _rollouts.FlagReadFailures);
         _view = new ScopedSettingsView(() => (MergedSettings)Data);
         _host = new HostBuildObserver(
             this, services => HostIntegrationServices.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this), Use,

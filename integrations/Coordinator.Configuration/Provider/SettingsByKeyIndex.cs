@@ -155,6 +155,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log, ExpandedDoc
         {
             Secrets = new(() => [.. all.SelectMany(SecretsOf)]),
             Overrides = FeatureFlagOverride.ReadAll(all.Select(used => used.Entry), prefix),
+            WithoutFalseKeys = new(() => MergeWithoutFalseKeys(all, prefix)),
         };
         foreach (ConfigEntry entry in InEffect(Entries, prefix))
         {
@@ -203,6 +204,17 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log, ExpandedDoc
                 copy._used[key] = used;
         }
         return copy;
+    }
+
+    private static MergedSettings MergeWithoutFalseKeys(Used[] all, string prefix)
+    {
+        Dictionary<string, Used> kept = all.Where(used => !IsFalse(used.Entry)).ToDictionary(used => used.Entry.Key, StringComparer.Ordinal);
+        MergedSettings merged = new();
+        foreach (ConfigEntry entry in InEffect(kept.Values.Select(used => used.Entry), prefix))
+            merged.Take(kept[entry.Key].Setting);
+        return merged;
+
+        static bool IsFalse(ConfigEntry entry) => IsSwitch(entry) && !bool.Parse(TextDecoder.Decode(entry.Value.Span)!);
     }
 
     private static IEnumerable<string> SecretsOf(Used used) => used.Setting.Settings

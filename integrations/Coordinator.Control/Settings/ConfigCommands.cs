@@ -141,7 +141,7 @@ internal static class ConfigCommands
             string? flagWarning = null;
             client.Configuration.FlagWarned = warning => flagWarning = warning;
             ConfigRevision written = await client.Configuration.PutAsync(parsed.GetRequiredValue(key), bytes, options, cancelled);
-            FeatureFlagWriteVerifier flags = new(client.Configuration, GlobalOptions.IsOffline(parsed));
+            FeatureFlagPutCompleter flags = new(client.Configuration, GlobalOptions.IsOffline(parsed));
             if (await flags.CompletePutAsync(parsed.GetRequiredValue(key), bytes, written.Revision, flagWarning, cancelled) is { } message)
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {message}"));
             await ValidationResultPrinter.WarnAsync(written.Check);
@@ -191,6 +191,8 @@ internal static class ConfigCommands
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             bool existed = await client.Configuration.DeleteAsync(
                 parsed.GetRequiredValue(key), new DeleteOptions { ExpectedVersion = parsed.GetValue(IfVersion) }, cancelled);
+            FeatureFlagPutCompleter flags = new(client.Configuration, GlobalOptions.IsOffline(parsed));
+            await flags.CompleteDeleteAsync(parsed.GetRequiredValue(key), cancelled);
             await ActiveRolloutWarningPrinter.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
             if (!existed)
                 await Console.Error.WriteLineAsync($"coordctl: key {parsed.GetValue(key)} does not exist.");

@@ -64,7 +64,7 @@ internal static class FlagCommands
 
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             FeatureFlagSwitcher switcher = new(new ClientRolloutStore(client.Configuration), client.Configuration.Time, GlobalOptions.IsOffline(parsed));
-            FeatureFlagSwitchResult result = await switcher.SwitchAsync(prefix, id, isOn, isInList: false, cancelled);
+            FeatureFlagSwitchResult result = await switcher.SwitchAsync(prefix, id, isOn, cancelled);
 
             if (CommandOutputWriter.IsJson(parsed))
                 CommandOutputWriter.WriteJson(FeatureFlagSwitchJson.Of(result));

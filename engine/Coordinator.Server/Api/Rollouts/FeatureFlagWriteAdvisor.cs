@@ -78,7 +78,7 @@ internal static class FeatureFlagWriteAdvisor
             {
                 if (flags.Defines(id) is true)
                     yield return $"{entry.Key} has no effect, because the flag {id} is defined in feature_management. {Advice(flags, id)}";
-                else if (command.DeleteConfig is null && FeatureFlagPrecedence.FindWinner(flags, id, isInList: false) is { } winner)
+                else if (command.DeleteConfig is null && AdviseOnSources(flags, id, isInList: false) is { } winner)
                     yield return winner;
                 else if (flags.Defines(id) is null && command.PutConfig is not null)
                     yield return $"{entry.Key} has no effect if the application defines the flag {id} in feature_management. {Advice(flags, id)}";
@@ -90,11 +90,14 @@ internal static class FeatureFlagWriteAdvisor
                 yield return warning;
             foreach (string id in ChildrenOf(FeatureFlagList.Path, parsed).Select(flags.Stored.IdOf).OfType<string>().Where(warned.Add))
             {
-                if (FeatureFlagPrecedence.FindWinner(flags, id, isInList: true) is { } winner)
+                if (AdviseOnSources(flags, id, isInList: true) is { } winner)
                     yield return winner;
             }
         }
     }
+
+    private static string? AdviseOnSources(FeatureFlagInventory flags, string id, bool isInList) =>
+        FeatureFlagPrecedence.FindWinner(flags, id, isInList) ?? FeatureFlagPrecedence.FindEarlierOverride(flags, id);
 
     private static string? AdviseOnList(FeatureFlagInventory flags, string key, ParsedConfigEntry parsed, AuditAction action)
     {

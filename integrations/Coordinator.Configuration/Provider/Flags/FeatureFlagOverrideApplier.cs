@@ -14,7 +14,7 @@ internal static class FeatureFlagOverrideApplier
     public static MergedSettings Apply(LayeredSettings layers)
     {
         MergedSettings stored = layers.Layers[^1].Stored!;
-        LayeredSettings withoutOverrides = new([.. layers.Layers.Select(layer => layer with { Stored = layer.Stored?.Original ?? layer.Stored })]);
+        LayeredSettings withoutOverrides = new([.. layers.Layers.Select(layer => layer.WithoutOverrides())]);
         List<(FeatureFlagOverride, KeySettings)> applied = [];
         foreach (IGrouping<string, FeatureFlagOverride> section in stored.Overrides.GroupBy(one => one.Section, StringComparer.OrdinalIgnoreCase))
         {
@@ -25,7 +25,10 @@ internal static class FeatureFlagOverrideApplier
                 // An enabled definition stays as it is, and an undefined flag is already off.
                 if (!flags.TryGetValue(one.Id, out FeatureFlagDefinition? flag) || (one.IsOn && !NeedsEnabling(flag)))
                     continue;
-                applied.Add((one, flag.IsInList ? SwitchInList(flag, one.IsOn) : SwitchEarlierSchema(defined.GetValueOrDefault(one.Id, flag), one.IsOn)));
+
+                FeatureFlagDefinition own = defined.GetValueOrDefault(one.Id, flag);
+                FeatureFlagDefinition? hidden = one.IsOn ? HiddenFlagDefinitionFinder.Find(own, section.Key) : null;
+                applied.Add((one, flag.IsInList ? SwitchInList(flag, hidden ?? flag, one.IsOn) : SwitchEarlierSchema(hidden ?? own, one.IsOn)));
             }
         }
         return stored.With(applied);
@@ -33,10 +36,11 @@ internal static class FeatureFlagOverrideApplier
 
     private static bool NeedsEnabling(FeatureFlagDefinition flag) => flag.IsInList ? !flag.IsSwitchedOn : flag.Status == FeatureFlagStatus.Off;
 
-    private static KeySettings SwitchInList(FeatureFlagDefinition flag, bool isOn)
+    /// <param name="copied">The definition whose fields the flag gets.</param>
+    private static KeySettings SwitchInList(FeatureFlagDefinition flag, FeatureFlagDefinition copied, bool isOn)
     {
         string target = flag.IsPositional ? FindFreePath(flag) : flag.Path;
-        Dictionary<string, string?> copy = CopyOf(flag, target);
+        Dictionary<string, string?> copy = CopyOf(copied, target);
         copy[$"{target}:{FeatureFlagList.Enabled}"] = TextOf(isOn);
         return Replace(target, copy);
     }

@@ -21,6 +21,8 @@ internal sealed partial class FeatureFlagRules(IReadOnlyCollection<string> custo
         string requirement = flag.IsInList ? $"{flag.Path}:conditions:requirement_type" : $"{flag.Path}:RequirementType";
         IEnumerable<string?> problems =
         [
+            // In the earlier schema, any other text is read as false.
+            flag.IsInList ? null : CheckBoolean(flag, flag.SwitchPath),
             CheckChoice(flag, requirement, "Any", "All"),
             .. flag.Filters.SelectMany(filter => CheckFilter(flag, filter)),
             .. flag.ItemsOf("allocation:percentile").Where(_ => flag.IsInList).SelectMany(range => CheckRange(flag, range)),
@@ -133,7 +135,7 @@ internal sealed partial class FeatureFlagRules(IReadOnlyCollection<string> custo
     };
 
     private static string Describe(FeatureFlagDefinition flag, string path, string expected) =>
-        $"Feature flag {flag.Id}: {path[(flag.Path.Length + 1)..]} must be {expected}.";
+        $"Feature flag {flag.Id}: {(path.Length > flag.Path.Length ? path[(flag.Path.Length + 1)..] : "the value")} must be {expected}.";
 
     [GeneratedRegex(
         @"^:(name|parameters:(Value|Start|End|Audience:(DefaultRolloutPercentage|(Exclusion:)?Users:\d+|Exclusion:Groups:\d+"

@@ -1,3 +1,4 @@
+using Coordinator.Client.Settings.Flags;
 using Coordinator.Contracts;
 
 namespace Coordinator.Configuration.Provider;
@@ -44,11 +45,25 @@ internal static class FeatureFlagStateReader
             Overridden = deciding >= 0 && Overrides(settings.Layers[deciding], flag),
             Source = NameOf(deciding, flag),
             LaterSource = last > own && !flag.IsPositional ? NameOf(last, flag) : "",
+            EarlierOffSource = FindOffSource(settings.Layers.Take(own), flag),
         };
     }
 
-    private static bool Overrides(LayeredSettings.Layer layer, FeatureFlagDefinition flag) =>
-        layer.Stored?.Overrides.Any(one => one.Section.Length == 0 && one.Id.Equals(flag.Id, StringComparison.OrdinalIgnoreCase)) == true;
+    /// <summary>Returns the name of the last source with an override, if that override turns the flag off.</summary>
+    private static string FindOffSource(IEnumerable<LayeredSettings.Layer> layers, FeatureFlagDefinition flag)
+    {
+        foreach (LayeredSettings.Layer layer in layers.Reverse())
+        {
+            if (OverrideIn(layer.WithoutOverrides().Stored, flag) is { } stored)
+                return stored.IsOn ? "" : ToLabel(layer.Name);
+        }
+        return "";
+    }
+
+    private static bool Overrides(LayeredSettings.Layer layer, FeatureFlagDefinition flag) => OverrideIn(layer.Stored, flag) is not null;
+
+    private static FeatureFlagOverride? OverrideIn(MergedSettings? settings, FeatureFlagDefinition flag) =>
+        settings?.Overrides.FirstOrDefault(one => one.Section.Length == 0 && one.Id.Equals(flag.Id, StringComparison.OrdinalIgnoreCase));
 
     private static string NameOf(int source, FeatureFlagDefinition flag) => flag.Settings.Layers.ElementAtOrDefault(source) switch
     {

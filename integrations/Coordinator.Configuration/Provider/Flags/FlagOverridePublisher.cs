@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Primitives;
 
 namespace Coordinator.Configuration.Provider;
@@ -11,7 +10,8 @@ namespace Coordinator.Configuration.Provider;
 /// <param name="notify">Notifies the application of settings that were published again.</param>
 /// <param name="anySourceChanged">Called after any source of the configuration has changed.</param>
 internal sealed class FlagOverridePublisher(
-    IConfigurationProvider own, EarlierSources earlier, Action<MergedSettings> publish, Action notify, Action anySourceChanged, ILogger log) : IDisposable
+    IConfigurationProvider own, EarlierSources earlier, Action<MergedSettings> publish, Action notify, Action anySourceChanged,
+    FlagReadFailureLogger failures) : IDisposable
 {
     private readonly Lock _gate = new();
     private MergedSettings _stored = new();
@@ -97,7 +97,7 @@ internal sealed class FlagOverridePublisher(
         // A source that cannot list its settings must not keep the application from receiving other changes.
         catch (Exception e)
         {
-            ConfigurationProviderLogMessages.FlagsNotRead(log, e.GetType().Name);
+            failures.Log(e);
             return FeatureFlagOverrideApplier.Apply(new LayeredSettings([stored]));
         }
     }

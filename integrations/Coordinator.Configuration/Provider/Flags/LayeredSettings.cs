@@ -54,6 +54,9 @@ internal sealed class LayeredSettings(IReadOnlyList<LayeredSettings.Layer> layer
             _ => Provider.GetType().Name,
         };
 
+        /// <summary>Returns the source as it is stored, before any override of a feature flag is applied.</summary>
+        public Layer WithoutOverrides() => Stored?.Original is { } original ? this with { Stored = original } : this;
+
         public bool TryGet(string path, out string? value) => Stored is null
             ? Provider.TryGet(path, out value)
             : Stored.TryGetValue(path, out value) || Stored.IsWhole(SettingPath.ParentOf(path));

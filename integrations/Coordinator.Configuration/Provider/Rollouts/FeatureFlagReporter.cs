@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Primitives;
 
 namespace Coordinator.Configuration.Provider;
@@ -8,7 +7,7 @@ namespace Coordinator.Configuration.Provider;
 /// Reports the state of a host's feature flags, and the IDs that its other sources, such as appsettings.json, define in
 /// feature_management. Tools need both to show what a write really did. This class is thread-safe.
 /// </summary>
-internal sealed class FeatureFlagReporter(IRolloutTarget own, ILogger log)
+internal sealed class FeatureFlagReporter(IRolloutTarget own, FlagReadFailureLogger failures)
 {
     private readonly Lock _gate = new();
     private (ApplicationHostMonitor Host, IChangeToken Token, ReportInstance Flags)? _known;
@@ -68,7 +67,7 @@ internal sealed class FeatureFlagReporter(IRolloutTarget own, ILogger log)
         // A source that cannot list its settings must not prevent the report, which then marks the flags as unknown.
         catch (Exception e)
         {
-            ConfigurationProviderLogMessages.FlagsNotRead(log, e.GetType().Name);
+            failures.Log(e);
             return new ReportInstance();
         }
     }

@@ -17,7 +17,7 @@ internal sealed class HostConfigurationValidator(
     OptionsValidationRunner options, FeatureFlagRules flags, IReadOnlyList<IRolloutTarget> sources, IConfiguration? settings, ILogger? log)
 {
     /// <summary>More problems would not fit in a report.</summary>
-    private const int MaxProblems = 50;
+    public const int MaxProblems = 50;
 
     private static readonly TimeSpan ReloadTimeout = TimeSpan.FromSeconds(1);
     private static readonly ConditionalWeakTable<IHost, HostConfigurationValidator> OfHosts = [];

@@ -48,11 +48,14 @@ internal sealed class InstanceRolloutDriver
         HasLabels = all.Length > 0;
         _machine = new InstanceRolloutStateMachine(prefix, all);
         _validator = new RolloutValidator(settings, Hosts);
-        _flags = new FeatureFlagReporter(settings, log);
+        FlagReadFailures = new FlagReadFailureLogger(log);
+        _flags = new FeatureFlagReporter(settings, FlagReadFailures);
         Reporter = new SettingsUsageReporter(configuration, Describe, new ReportFailureLog(log, prefix, FindSecrets));
     }
 
     public bool HasLabels { get; }
+
+    public FlagReadFailureLogger FlagReadFailures { get; }
 
     public ConfigurationProviderHosts Hosts { get; } = new();
 

@@ -24,11 +24,7 @@ internal sealed class RolloutValidator(IRolloutTarget settings, ConfigurationPro
     {
         ApplicationHostMonitor? host = hosts.Current;
         if (host?.Validator is not { } validator)
-        {
-            return await settings.PreviewAsync(step.Rollout.Changes, reload: false, stopping).ConfigureAwait(false) is { Unreadable: { } unreadable }
-                ? new ValidationResult(ValidationErrorRedactor.RedactQuotes(unreadable))
-                : new ValidationResult(Skipped: host is null ? NoHost : NoRegistrations);
-        }
+            return await ValidateWithoutOptionsAsync(host, step, stopping).ConfigureAwait(false);
         try
         {
             ValidationResult result = await validator.ValidateAsync(step, settings.ClusterId, stopping).WaitAsync(Timeout, stopping).ConfigureAwait(false);
@@ -42,5 +38,21 @@ internal sealed class RolloutValidator(IRolloutTarget settings, ConfigurationPro
         {
             return new ValidationResult(Skipped: Disposed);
         }
+    }
+
+    /// <summary>Parses the values and validates the feature flags, which needs no service registrations.</summary>
+    private async Task<ValidationResult> ValidateWithoutOptionsAsync(
+        ApplicationHostMonitor? host, InstanceRolloutAction.Validate step, CancellationToken stopping)
+    {
+        ConfigurationSourcePreview preview = await settings.PreviewAsync(step.Rollout.Changes, reload: false, stopping).ConfigureAwait(false);
+        if (preview.Unreadable is { } unreadable)
+            return new ValidationResult(ValidationErrorRedactor.RedactQuotes(unreadable));
+        if (host is null)
+            return new ValidationResult(Skipped: NoHost);
+
+        IReadOnlyList<string> problems = FeatureFlagDraftValidator.Validate(host.Configuration, [preview], host.FlagRules).Added;
+        return problems.Count > 0
+            ? new ValidationResult(string.Join(' ', problems.Take(HostConfigurationValidator.MaxProblems)))
+            : new ValidationResult(Skipped: NoRegistrations);
     }
 }

@@ -43,7 +43,7 @@ internal sealed class FeatureFlagEndpoints(ValidatingGateway gateway, HttpInterf
         await RolloutEndpoints.RespondAsync(context, fields, ResponseJsonContext.Default.FeatureFlagSwitchJson, async () =>
         {
             FeatureFlagSwitcher switcher = new(StoreFor(context), ClientApiServiceResolver.TimeOf(context), isOffline: false);
-            return FeatureFlagSwitchJson.Of(await switcher.SwitchAsync(prefix, id, isOn, isInList: false, context.RequestAborted));
+            return FeatureFlagSwitchJson.Of(await switcher.SwitchAsync(prefix, id, isOn, context.RequestAborted));
         });
     }
 
