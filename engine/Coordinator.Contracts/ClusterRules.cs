@@ -90,7 +90,7 @@ public static class ClusterRules
         .. report.InvalidOptions,
         .. report.FeatureFlags,
         report.Flags?.LaterListSource ?? "",
-        .. report.Flags?.States.SelectMany(flag => new[] { flag.Id, flag.Source, flag.LaterSource }) ?? [],
+        .. report.Flags?.States.SelectMany(flag => new[] { flag.Id, flag.Source, flag.LaterSource, flag.EarlierOffSource }) ?? [],
         .. report.Checked.SelectMany(one => one.Unhealthy.Prepend(one.Id)),
         .. report.Releases.SelectMany(one => new[] { one.Id, one.Key }),
     ];
