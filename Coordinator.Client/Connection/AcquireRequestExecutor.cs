@@ -31,7 +31,18 @@ internal static class AcquireRequestExecutor
         TimeSpan remaining = wait;
         for (int grants = 1; ; grants++)
         {
-            CallResult completion = await RunAsync(groups, new AcquireOperation(request, remaining), scope, cancellationToken).ConfigureAwait(false);
+            CallResult completion;
+            try
+            {
+                completion = await groups.RunAsync(new AcquireOperation(request, remaining), scope, cancellationToken).ConfigureAwait(false);
+            }
+            // The request passed the client's validation. If a server still reports it as invalid, that server runs an
+            // older version that does not support the requested option.
+            catch (CoordinatorException e) when (e.Code == ErrorCode.InvalidRequest && NeedsNewerServer(request))
+            {
+                throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, "");
+            }
+
             if (completion is not CallResult.Acquired { Holding: var holding })
                 return null;
             // The process might have been paused since the lock was granted. Never return a lock that is already lost.
@@ -54,21 +65,7 @@ internal static class AcquireRequestExecutor
         }
     }
 
-    private static async Task<CallResult> RunAsync(
-        ClientGroupRouter groups, AcquireOperation acquire, GroupRoutingKey scope, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await groups.RunAsync(acquire, scope, cancellationToken).ConfigureAwait(false);
-        }
-        // The request passed the client's validation. If a server still reports it as invalid, that server runs an
-        // older version that does not support the requested option.
-        catch (CoordinatorException e)
-            when (e.Code == ErrorCode.InvalidRequest && acquire.Request is { IsUpgradeable: true } or { AtLeast.Ticks: > 0 } or { Run: not null })
-        {
-            throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, "");
-        }
-    }
+    private static bool NeedsNewerServer(AcquireRequest request) => request is { IsUpgradeable: true } or { AtLeast.Ticks: > 0 } or { Run: not null };
 
     public static void CheckWait(TimeSpan wait)
     {

@@ -43,9 +43,9 @@ internal sealed partial class ClientStateMachine
     /// </summary>
     private void AbandonNewestWait()
     {
-        AcquireOperation[] waits = [.. _operations.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true })];
-        if (waits.Length < MinCrowdingWaits)
+        if (_operations.WaitsOnWire < MinCrowdingWaits)
             return;
+        AcquireOperation[] waits = [.. _operations.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true })];
         AcquireOperation last = waits.MaxBy(acquire => acquire.Id)!;
         _operations.Abandon(last);
         _operations.OffWire(last);

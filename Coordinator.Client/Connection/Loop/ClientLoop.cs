@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Coordinator.Client.Liveness;
 using Coordinator.Client.Machine;
@@ -16,7 +17,8 @@ namespace Coordinator.Client.Connection;
 /// Two dedicated threads take turns running the state machine. The loop thread also writes to the connection, and the
 /// connection thread reads from the connection. The loop therefore never needs the application's thread pool, and a
 /// response takes effect immediately even if the loop thread is blocked. Invariant: one run of the state machine (a
-/// turn) never waits for the network. The only user code that a turn waits for is the logger.
+/// turn) never waits for the network. The only user code that a turn waits for is the logger. A turn handles
+/// a limited number of inputs and failed calls, so that a burst of calls cannot delay the keep-alives.
 /// </remarks>
 internal sealed class ClientLoop
 {
@@ -34,6 +36,7 @@ internal sealed class ClientLoop
     // Wakes the loop when a custom TimeProvider is used. Null with the system clock.
     private readonly ITimer? _timer;
     private readonly HashSet<PendingCall> _calls = [];
+    private readonly CallCompletionQueue _completions = new();
     private readonly HashSet<LostTokenMonitor> _monitors = [];
     private readonly Dictionary<Session, LivenessFile> _livenessFiles = [];
 
@@ -169,7 +172,7 @@ internal sealed class ClientLoop
 
     /// <summary>
     /// Queues the notification of a consumer that has read all items of a running stream. Only a later turn can add an
-    /// item or end the stream, and that turn takes the queued inputs first.
+    /// item or end the stream, and turns then continue until no input is queued.
     /// </summary>
     private bool TryPostWithoutWaking(in ClientLoopInput input)
     {
@@ -206,45 +209,21 @@ internal sealed class ClientLoop
         _options.Platform?.End();
     }
 
-    /// <summary>
-    /// Passes the queued inputs, the received frames and any due timer tick to the state machine, and executes its
-    /// effects.
-    /// </summary>
+    /// <summary>Runs the state machine, and then completes its calls and wakes its stream consumers.</summary>
     /// <returns>Whether the loop thread must wake to write frames or to schedule an earlier tick.</returns>
     private bool TakeTurn(ConnectionSocketPump? link, IReadOnlyList<ServerFrame> frames)
     {
-        List<(PendingCall Call, CallResult Completion)> ended = [];
+        List<(PendingCall Call, CallResult Result)>? ended;
         StreamConsumer[] toWake;
         bool isLoopNeeded;
         lock (_turn)
         {
             if (_isStopped)
                 return true;
-            _hasSent = false;
+
             try
             {
-                if (_link is { } current)
-                    _machine.RecordIdleTime(current.Number, current.IdleTime, _clock.Now());
-                foreach (ClientLoopInput input in _inbox.Take())
-                {
-                    // The call was forwarded to another group's loop after this input was posted, so forward the input
-                    // too.
-                    if (input.Call?.ForwardedTo is { } other && other != this)
-                    {
-                        other.Post(input);
-                        continue;
-                    }
-                    Handle(input);
-                    Execute(ended);
-                }
-                foreach (ServerFrame frame in frames)
-                    _machine.Received(link!.Number, frame, _clock.Now());
-                if (_clock.Now() is var now && now.Monotonic >= _tickAt)
-                    _machine.Tick(now);
-                Execute(ended);
-                if (_isExiting && !_machine.HasOpenReleases)
-                    _releasesCommitted.TrySetResult();
-                isLoopNeeded = ArmTick() || _hasSent || _isStopped;
+                isLoopNeeded = RunMachine(link, frames);
             }
             // An exception here means that an invariant is broken. Stop the client, and notify the application that all
             // of its locks are lost.
@@ -254,19 +233,73 @@ internal sealed class ClientLoop
                 Fail(e);
                 Log(log => ClientLog.Faulted(log, e));
             }
+
+            ended = TakeEndedCalls(isReading: link is not null);
             toWake = _toWake.Count == 0 ? [] : [.. _toWake];
             _toWake.Clear();
         }
+
         // Complete the calls after leaving the lock. Their continuations are library code rather than user code, but
         // they can still be slow.
         bool holds = ClientLoopInputDeferral.Begin();
-        foreach ((PendingCall call, CallResult completion) in ended)
-            call.End(completion);
+        foreach ((PendingCall call, CallResult result) in CollectionsMarshal.AsSpan(ended))
+            call.End(result);
         foreach (StreamConsumer consumer in toWake)
             consumer.Wake();
         if (holds)
             ClientLoopInputDeferral.End();
         return isLoopNeeded;
+    }
+
+    /// <summary>
+    /// Passes a batch of queued inputs, the received frames and any due timer tick to the state machine, and executes
+    /// its effects.
+    /// </summary>
+    /// <returns>Whether the loop thread must wake to write frames or to schedule an earlier tick.</returns>
+    private bool RunMachine(ConnectionSocketPump? link, IReadOnlyList<ServerFrame> frames)
+    {
+        _hasSent = false;
+        if (_link is { } current)
+            _machine.RecordIdleTime(current.Number, current.IdleTime, _clock.Now());
+
+        foreach (ClientLoopInput input in _inbox.TakeBatch())
+        {
+            // The call was forwarded to another group's loop after this input was posted, so forward the input too.
+            if (input.Call?.ForwardedTo is { } other && other != this)
+            {
+                other.Post(input);
+                continue;
+            }
+            Handle(input);
+            Execute();
+        }
+
+        foreach (ServerFrame frame in frames)
+            _machine.Received(link!.Number, frame, _clock.Now());
+        if (_clock.Now() is var now && now.Monotonic >= _tickAt)
+            _machine.Tick(now);
+        Execute();
+
+        if (_isExiting && !_machine.HasOpenReleases)
+            _releasesCommitted.TrySetResult();
+        return ArmTick() || _hasSent || _isStopped;
+    }
+
+    /// <summary>Returns the calls that this turn completes, and requests another turn for the remaining ones.</summary>
+    /// <param name="isReading">
+    /// Whether the turn runs between two reads. Such a turn leaves the delayed failures to the loop thread, because the
+    /// response to a keep-alive can be behind many other messages.
+    /// </param>
+    private List<(PendingCall Call, CallResult Result)>? TakeEndedCalls(bool isReading)
+    {
+        if (_isStopped)
+            _completions.ResumeAll();
+        else if (!isReading)
+            _completions.ResumeBatch();
+
+        if (_completions.HasDelayedFailures)
+            Wake();
+        return _completions.TakeReady();
     }
 
     private void Handle(ClientLoopInput input)
@@ -352,7 +385,7 @@ internal sealed class ClientLoop
             _machine.Reject(call.Operation, code, reason, now);
     }
 
-    private void Execute(List<(PendingCall Call, CallResult Completion)> ended)
+    private void Execute()
     {
         if (_groups.Count == 0 && _machine.Groups > 0)
             _groups.Learn(_machine.Groups);
@@ -368,7 +401,7 @@ internal sealed class ClientLoop
                     break;
                 case ClientEffect.Completed completed:
                     AwaitLostTokens();
-                    Complete((PendingCall)completed.Caller, completed.Completion, ended);
+                    Complete((PendingCall)completed.Caller, completed.Completion);
                     break;
                 case ClientEffect.Arrived arrived:
                     StreamConsumer consumer = (StreamConsumer)arrived.Caller;
@@ -464,12 +497,12 @@ internal sealed class ClientLoop
         _justLost.Clear();
     }
 
-    private void Complete(PendingCall call, CallResult completion, List<(PendingCall Call, CallResult Completion)> ended)
+    private void Complete(PendingCall call, CallResult completion)
     {
         _calls.Remove(call);
         if (completion is CallResult.Elsewhere { Scope: var scope })
         {
-            PassOn(call, scope, ended);
+            PassOn(call, scope);
             return;
         }
         if (completion is CallResult.Acquired { Holding: var holding })
@@ -478,16 +511,16 @@ internal sealed class ClientLoop
             _monitors.Add((LostTokenMonitor)(lease.Monitor = CreateMonitor(lease, lease.Lifetime)));
         else if (call.Operation is ReleaseLeaseOperation { Lease.Monitor: LostTokenMonitor released })
             _monitors.Remove(released);
-        ended.Add((call, completion));
+        _completions.Add(call, completion);
     }
 
     /// <summary>Forwards a call to the loop of its group, preserving the submission order.</summary>
-    private void PassOn(PendingCall call, GroupRoutingKey scope, List<(PendingCall Call, CallResult Completion)> ended)
+    private void PassOn(PendingCall call, GroupRoutingKey scope)
     {
         if (scope.In(_groups.Count) is not { } group)
         {
             (ErrorCode code, string message) = scope.Rejection(_groups.Count);
-            ended.Add((call, new CallResult.Rejected(code, message)));
+            _completions.Add(call, new CallResult.Rejected(code, message));
             return;
         }
         ClientLoop? loop;
@@ -499,12 +532,12 @@ internal sealed class ClientLoop
         // in starting the thread.
         catch (CoordinatorException e)
         {
-            ended.Add((call, new CallResult.Rejected(e.Code, e.Message)));
+            _completions.Add(call, new CallResult.Rejected(e.Code, e.Message));
             return;
         }
         if (loop is null)
         {
-            ended.Add((call, new CallResult.Stopped()));
+            _completions.Add(call, new CallResult.Stopped());
             return;
         }
         loop.Post(new ClientLoopInput(ClientLoopInputKind.Submit, call));

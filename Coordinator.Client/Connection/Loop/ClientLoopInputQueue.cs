@@ -9,9 +9,11 @@ namespace Coordinator.Client.Connection;
 /// </param>
 internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = null)
 {
+    private const int BatchSize = 1_024;
+
     private readonly object _gate = new();
-    private List<ClientLoopInput> _inputs = [];
-    private List<ClientLoopInput> _taken = [];
+    private readonly Queue<ClientLoopInput> _inputs = new();
+    private readonly List<ClientLoopInput> _taken = [];
     private bool _isSignalled;
     private bool _isWaiting;
     private bool _isClosed;
@@ -24,7 +26,7 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
         {
             if (_isClosed)
                 return false;
-            _inputs.Add(input);
+            _inputs.Enqueue(input);
             if (wakes)
                 Wake();
             return true;
@@ -59,26 +61,33 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
     }
 
     /// <summary>
-    /// Returns the inputs posted since the last call, in order. The list is valid until the next call. Calls must not
-    /// overlap.
+    /// Returns the oldest inputs, and wakes the loop if more remain. No input overtakes another one (safety rule 30).
+    /// The list is valid until the next call. Calls must not overlap.
     /// </summary>
-    public List<ClientLoopInput> Take()
+    public List<ClientLoopInput> TakeBatch()
     {
+        _taken.Clear();
         lock (_gate)
         {
-            (_inputs, _taken) = (_taken, _inputs);
-            _inputs.Clear();
+            while (_taken.Count < BatchSize && _inputs.TryDequeue(out ClientLoopInput input))
+                _taken.Add(input);
+            if (_inputs.Count > 0)
+                Wake();
             return _taken;
         }
     }
 
     /// <summary>Stops accepting inputs.</summary>
     /// <returns>The inputs that were posted but not taken.</returns>
-    public List<ClientLoopInput> Close()
+    public ClientLoopInput[] Close()
     {
         lock (_gate)
+        {
             _isClosed = true;
-        return Take();
+            ClientLoopInput[] remaining = [.. _inputs];
+            _inputs.Clear();
+            return remaining;
+        }
     }
 
     private void Wake()

@@ -24,6 +24,9 @@ internal sealed class ConnectionSocketPump
     // watch can queue an Abandon frame to cancel the watch's previous request.
     private readonly Lock _gate = new();
     private readonly OutgoingFrames _outgoing = new();
+
+    // Keep-alives and lease renewals. They are the only frames that are allowed to overtake others (safety rule 30).
+    private readonly OutgoingFrames _renewals = new();
     private readonly byte[] _message = new byte[IMessageSocket.HeaderRoom + Limits.MessageBytesMax];
     private volatile IMessageSocket? _socket;
     private volatile string? _reason;
@@ -61,12 +64,15 @@ internal sealed class ConnectionSocketPump
 
     public void Send(ClientFrame frame)
     {
+        // Fragments are numbered per queue, so only one queue can have frames that need them.
+        int bytes = frame.CalculateSize();
+        bool isRenewal = (frame.KeepAlive is not null || frame.Command?.RenewLease is not null) && bytes <= FrameLimits.FrameBytesMax;
         lock (_gate)
-            _outgoing.Add(frame);
+            (isRenewal ? _renewals : _outgoing).Add(frame, bytes);
     }
 
     /// <summary>
-    /// Sends any keep-alive that is due, and then sends queued frames in one WebSocket message. This method blocks
+    /// Sends any ping that is due, one message with renewals, and one message with other frames. This method blocks
     /// while the server is not reading. Before the connection is open, it only checks the TCP handshake's timeout.
     /// </summary>
     /// <returns>
@@ -84,13 +90,9 @@ internal sealed class ConnectionSocketPump
             // Sending a large payload can take a long time, so keep-alives are also sent between the payload's
             // messages.
             TimeSpan idle = socket.CheckLiveness();
-            int bytes;
-            lock (_gate)
-                bytes = _outgoing.WriteMessage(_message.AsSpan(IMessageSocket.HeaderRoom));
-            if (bytes == 0)
-                return idle;
-            socket.Send(_message.AsMemory(0, IMessageSocket.HeaderRoom + bytes));
-            return TimeSpan.Zero;
+            bool hasRenewed = TrySendMessage(socket, _renewals);
+            bool hasSent = TrySendMessage(socket, _outgoing);
+            return hasRenewed || hasSent ? TimeSpan.Zero : idle;
         }
         // Any exception ends the connection. The reader thread reports the disconnect to the loop.
         catch (Exception e)
@@ -139,6 +141,19 @@ internal sealed class ConnectionSocketPump
     public void Retire() => Abort("The connection was closed.");
 
     private static string Describe(Exception e) => e.InnerException is { } inner ? $"{e.Message} {inner.Message}" : e.Message;
+
+    /// <returns><see langword="false"/> if the queue is empty.</returns>
+    private bool TrySendMessage(IMessageSocket socket, OutgoingFrames frames)
+    {
+        int bytes;
+        lock (_gate)
+            bytes = frames.WriteMessage(_message.AsSpan(IMessageSocket.HeaderRoom));
+        if (bytes == 0)
+            return false;
+
+        socket.Send(_message.AsMemory(0, IMessageSocket.HeaderRoom + bytes));
+        return true;
+    }
 
     private void Abort(string reason)
     {

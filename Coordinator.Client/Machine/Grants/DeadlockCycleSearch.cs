@@ -69,6 +69,9 @@ internal sealed class DeadlockCycleSearch(AcquireOperation acquire)
                     _ahead.TryAdd(session, resource.Name);
             }
         }
+        // In a burst, many requests wait only for a busy server, and the session holds up to a thousand locks.
+        if (_ahead.Count == 0)
+            return;
         foreach (HeldGrant holding in Acquire.Session!.Holdings)
         {
             foreach (string name in holding.Request.Names)

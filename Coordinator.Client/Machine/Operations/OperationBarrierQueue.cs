@@ -21,9 +21,10 @@ internal sealed class OperationBarrierQueue
     public void AddBarrier(object owner) => Add(new Entry(owner, IsBarrier: true));
 
     /// <summary>Queues <paramref name="operation"/> for later sending if it has to wait for a barrier.</summary>
-    public void HoldIfBlocked(ClientOperation operation)
+    /// <param name="isOverLimit">Whether to queue the operation even if no earlier operation is delayed.</param>
+    public void HoldIfBlocked(ClientOperation operation, bool isOverLimit)
     {
-        if (_entries.Count > 0 && operation.IsOrdered)
+        if ((isOverLimit || _entries.Count > 0) && operation.IsOrdered)
             Add(new Entry(operation, IsBarrier: false));
     }
 

@@ -17,14 +17,24 @@ internal sealed class PendingOperations(
     /// </summary>
     public const int MaxAbandonedResends = 16;
 
+    /// <summary>
+    /// The number of releases that a server accepts at a time on one connection. Further releases wait in the client,
+    /// because they and their rejections would delay the keep-alives on that connection.
+    /// </summary>
+    private const int MaxReleasesOnWire = 1_024;
+
     private readonly List<ClientOperation> _abandonedResends = [];
     private readonly TimerHeap<ClientOperation> _timers = new();
     private readonly Dictionary<long, ClientOperation> _open = [];
     private readonly LinkedList<CommandOperation> _unsent = new();
     private readonly OperationBarrierQueue _operationBarrierQueue = new();
     private long _lastId;
+    private int _releasesOnWire;
 
     public int Count => _open.Count;
+
+    /// <summary>The number of acquire requests in flight that have a wait time.</summary>
+    public int WaitsOnWire { get; private set; }
 
     public Dictionary<long, ClientOperation>.ValueCollection All => _open.Values;
 
@@ -60,7 +70,7 @@ internal sealed class PendingOperations(
     public void Add(ClientOperation operation)
     {
         _open.Add(operation.Id, operation);
-        _operationBarrierQueue.HoldIfBlocked(operation);
+        _operationBarrierQueue.HoldIfBlocked(operation, isOverLimit: operation is ReleaseOperation && _releasesOnWire >= MaxReleasesOnWire);
         if (link.IsReady)
             Send(operation);
         Arm(operation);
@@ -157,7 +167,7 @@ internal sealed class PendingOperations(
         if (operation is StreamOperation stream)
             Renew(stream);
         Unconfirmed.Prepare(operation);
-        operation.IsOnWire = true;
+        SetOnWire(operation, true);
         operation.Sends++;
         operation.FirstSent ??= clock.Now;
         operation.LastSent = clock.Now;
@@ -177,7 +187,7 @@ internal sealed class PendingOperations(
     /// </summary>
     public void SendUnblocked()
     {
-        while (_operationBarrierQueue.TakeNext() is { } operation)
+        while (_releasesOnWire < MaxReleasesOnWire && _operationBarrierQueue.TakeNext() is { } operation)
         {
             Send(operation);
             Arm(operation);
@@ -198,7 +208,7 @@ internal sealed class PendingOperations(
     public void OnDisconnected()
     {
         foreach (ClientOperation operation in _open.Values)
-            operation.IsOnWire = false;
+            SetOnWire(operation, false);
     }
 
     /// <summary>Resends all open operations on a new connection.</summary>
@@ -311,7 +321,7 @@ internal sealed class PendingOperations(
     /// </summary>
     public void OffWire(ClientOperation operation)
     {
-        operation.IsOnWire = false;
+        SetOnWire(operation, false);
         if (operation.ExpectsPromptResponse)
             link.CancelExpectedResponse();
     }
@@ -338,6 +348,19 @@ internal sealed class PendingOperations(
     }
 
     public ClientFrame NewFrame(long correlationId) => new() { CorrelationId = correlationId, Group = options.Group };
+
+    private void SetOnWire(ClientOperation operation, bool isOnWire)
+    {
+        if (operation.IsOnWire == isOnWire)
+            return;
+
+        operation.IsOnWire = isOnWire;
+        int change = isOnWire ? 1 : -1;
+        if (operation is ReleaseOperation)
+            _releasesOnWire += change;
+        else if (operation is AcquireOperation { IsTry: false })
+            WaitsOnWire += change;
+    }
 
     private void CreateFrame(QueryOperation query)
     {

@@ -59,6 +59,9 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
         await FailedHolderScenario.RunAsync(await deployment.ConnectAsync(), deployment.HolderArguments, KindOf(GetType()) == DeploymentKind.OwnSilos));
 
     [Fact]
+    public Task A_holder_requests_a_burst_of_locks() => RunAsync(async deployment => await BurstScenario.RunAsync(await deployment.ConnectAsync()));
+
+    [Fact]
     public Task A_lease_expires() =>
         RunAsync(async deployment => await ExpiryScenario.ExpireLeaseAsync(await deployment.ConnectAsync(), await deployment.ConnectAsync()));
 

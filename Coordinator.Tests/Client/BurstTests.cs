@@ -1,0 +1,131 @@
+using Coordinator.Client;
+using Coordinator.Client.Connection;
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+using Coordinator.Contracts.Framing;
+using Coordinator.Server.Wire;
+
+namespace Coordinator.Tests.Client;
+
+/// <summary>Tests that a burst of a client's own calls does not delay its keep-alives and lease renewals.</summary>
+public sealed class BurstTests
+{
+    private const int Burst = 5_000;
+    private const int ServerLimit = 1_024;
+
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_session_is_renewed_while_a_burst_of_calls_fails(bool isCanceled)
+    {
+        await using FakeSilo silo = await FakeSilo.StartAsync();
+        FrozenTimeProvider time = new();
+        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [silo.Address], TimeProvider = time });
+        await using LockHandle held = await client.Locks.AcquireAsync("held", WaitTimeout);
+        // A keep-alive is due after 3.3 s.
+        time.Pass(TimeSpan.FromSeconds(1));
+        DateTimeOffset validUntil = held.ValidUntil;
+        silo.Intercept = (frame, _) => frame.Command is { AcquireLock: not null } or { CancelWait: not null };
+
+        int failed = 0;
+        TaskCompletionSource<bool> isRenewed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        void OnFailure()
+        {
+            int number = Interlocked.Increment(ref failed);
+            if (number == 1)
+                time.Pass(TimeSpan.FromSeconds(isCanceled ? 2.4 : 0.4));
+            if (number == Burst / 2)
+                isRenewed.SetResult(SpinWait.SpinUntil(() => held.ValidUntil > validUntil + TimeSpan.FromSeconds(1), WaitTimeout));
+        }
+
+        using CancellationTokenSource cancellation = new();
+        Task burst = ClientThreadObserver.RunAsync(
+            () => Task.WhenAll(Enumerable.Range(0, Burst).Select(i => client.Locks.AcquireAsync($"burst/{i}", TimeSpan.FromSeconds(1), cancellation.Token))),
+            OnFailure);
+        // The client handles calls in order, so it has begun the whole burst when this read returns.
+        await client.Configuration.GetAsync("key");
+
+        if (isCanceled)
+            await cancellation.CancelAsync();
+        else
+            time.Pass(TimeSpan.FromSeconds(2));
+        // The timers of this clock never fire, so another call must wake the client.
+        await client.Configuration.GetAsync("key");
+
+        Assert.True(await isRenewed.Task.WaitAsync(2 * WaitTimeout));
+        await cancellation.CancelAsync();
+        await Assert.ThrowsAnyAsync<Exception>(() => burst.WaitAsync(WaitTimeout));
+        Assert.True(held.IsHeld);
+    }
+
+    [Fact]
+    public async Task Disposing_the_client_fails_every_call_of_a_burst()
+    {
+        await using FakeSilo silo = await FakeSilo.StartAsync();
+        silo.Intercept = (frame, _) => frame.Command?.AcquireLock is not null;
+        CoordinatorClient client = new(silo.Address);
+        Task[] burst = [.. Enumerable.Range(0, Burst).Select(i => client.Locks.AcquireAsync($"burst/{i}", WaitTimeout))];
+
+        await client.DisposeAsync();
+
+        foreach (Task call in burst)
+            await Assert.ThrowsAsync<ObjectDisposedException>(() => call.WaitAsync(WaitTimeout));
+    }
+
+    [Fact]
+    public async Task Only_keep_alives_and_lease_renewals_overtake_queued_frames()
+    {
+        using InMemoryMessageChannel channel = new();
+        CoordinatorClientOptions options = new()
+        {
+            Endpoints = { "http://127.0.0.1:1" },
+            OpenSocket = (_, _, _) => Task.FromResult<IMessageChannel>(channel),
+        };
+        ClientGroupRouter groups = new(options);
+        ConnectionSocketPump link = new(1, "http://127.0.0.1:1", options, WaitTimeout, new ClientLoop(groups, 0, groups.Clock));
+        link.Start();
+        SpinWait.SpinUntil(() => link.IdleTime < TimeSpan.MaxValue);
+
+        link.Send(new ClientFrame { CorrelationId = 1, Command = new Command { PutConfig = new() } });
+        link.Send(new ClientFrame { CorrelationId = 2, Command = new Command { ReleaseLock = new() } });
+        link.Send(new ClientFrame { CorrelationId = 3, KeepAlive = new() });
+        link.Send(new ClientFrame { CorrelationId = 4, Command = new Command { ReleaseLease = new() } });
+        link.Send(new ClientFrame { CorrelationId = 5, Command = new Command { RenewLease = new() } });
+        link.Write();
+
+        List<ClientFrame> received = [];
+        FrameDecoder<ClientFrame> decoder = FrameDecoder.ForSilo();
+        byte[] message = new byte[Limits.MessageBytesMax];
+        while (received.Count < 5)
+        {
+            ChannelReadResult read = await channel.OtherEnd.ReceiveAsync(message, CancellationToken.None).AsTask().WaitAsync(WaitTimeout);
+            Assert.Null(decoder.Decode(message.AsSpan(0, read.Length), received));
+        }
+        Assert.Equal([3L, 5L, 1L, 2L, 4L], received.Select(frame => frame.CorrelationId));
+    }
+
+    [Fact]
+    public void Releases_beyond_the_limit_of_the_server_wait_in_order_and_keep_alives_continue()
+    {
+        ClientStateMachineHost host = new();
+        HeldGrant[] held = [.. Enumerable.Range(0, ServerLimit + 2).Select(i => host.AcquireNow($"burst/{i}").Holding)];
+        host.Pass(TimeSpan.FromSeconds(3));
+
+        foreach (HeldGrant holding in held)
+            host.Submit(new ReleaseOperation(holding));
+        ClientFrame[] sent = [.. host.Sent];
+        host.Sent.Clear();
+        Assert.Equal(ServerLimit, sent.Length);
+
+        host.Pass(TimeSpan.FromSeconds(0.5));
+        host.RespondToKeepAlive(host.Take());
+        for (int i = 0; i < 2; i++)
+        {
+            Assert.Empty(host.Sent);
+            host.Respond(sent[i], Outcome.Done);
+            Assert.Equal($"burst/{ServerLimit + i}", host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Name);
+        }
+    }
+}
