@@ -24,6 +24,9 @@ public class CoordinatorCluster
     /// <summary>Describes a grace period in any group of a server in this process, or is null.</summary>
     internal string? LocalGracePeriod => _groups?.Options.LocalServer?.GracePeriod;
 
+    /// <summary>Whether a server in this process is starting, so that requests wait for it.</summary>
+    internal bool IsLocalServerStarting => _groups?.Options.LocalServer is { IsStarting: true };
+
     /// <summary>
     /// Gets the number of groups, which is fixed when the cluster is created. Groups are numbered from 0.
     /// </summary>

@@ -115,6 +115,7 @@ public static class CoordinatorHostApplicationBuilderExtensions
             connect(options, configuration, services);
             CoordinatorSectionBinder section = new(configuration);
             section.BindStorage(options, environment);
+            section.BindStart(options);
             section.BindNetwork(options);
             configure?.Invoke(options);
         }

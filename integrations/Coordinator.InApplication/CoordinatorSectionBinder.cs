@@ -79,6 +79,8 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
             (options.DataFolder, options.IsDataFolderFromConfiguration) = (folder, true);
     }
 
+    public void BindStart(InstanceOptions options) => options.StartInBackground = Reader.Flag(nameof(options.StartInBackground), false);
+
     public void BindNetwork(InstanceOptions options)
     {
         if (Reader.Number(nameof(options.Port), 0, 0, IPEndPoint.MaxPort) is > 0 and var port && options.Port == 0)

@@ -44,6 +44,7 @@ internal sealed class InApplicationSiloHost(
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
     private Task? _runs;
+    private Task _backgroundStart = Task.CompletedTask;
     private volatile bool _isStopped;
 
     // Create the InstanceDatabase only once. It detects later password changes only if it is created before the
@@ -69,7 +70,8 @@ internal sealed class InApplicationSiloHost(
     /// <summary>
     /// Starts the silo before the application's own hosted services, so that locks and settings are available to them.
     /// If the database is rejected, or the silo is not ready within <see cref="InstanceLifecycle.MaxStart"/>,
-    /// application startup continues and the first requests wait instead.
+    /// application startup continues and the first requests wait instead. With
+    /// <see cref="InstanceOptions.StartInBackground"/>, application startup continues immediately.
     /// </summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
@@ -79,13 +81,14 @@ internal sealed class InApplicationSiloHost(
             await _stopping.CancelAsync();
             return;
         }
-        CoordinatorSectionBinder section = new(services.GetRequiredService<IConfiguration>());
-        section.BindStorage(new(), environment: null);
-        section.BindNetwork(new() { Address = options.Value.Address });
-        section.LogProblems(_log);
+
+        LogConfigurationProblems();
         Start();
-        await availability.WaitForStartAsync(cancellationToken);
-        settings.Follow(availability);
+
+        if (options.Value.StartInBackground)
+            _backgroundStart = CompleteStartAsync(_stopping.Token);
+        else
+            await CompleteStartAsync(cancellationToken);
     }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -149,6 +152,22 @@ internal sealed class InApplicationSiloHost(
         await EndsWithinAsync(Runs, DisposeTimeout, CancellationToken.None);
     }
 
+    private void LogConfigurationProblems()
+    {
+        CoordinatorSectionBinder section = new(services.GetRequiredService<IConfiguration>());
+        section.BindStorage(new(), environment: null);
+        section.BindStart(new());
+        section.BindNetwork(new() { Address = options.Value.Address });
+        section.LogProblems(_log);
+    }
+
+    /// <summary>Waits for the silo for a limited time, and then lets the settings follow it.</summary>
+    private async Task CompleteStartAsync(CancellationToken cancellationToken)
+    {
+        await availability.WaitForStartAsync(cancellationToken);
+        settings.Follow(availability);
+    }
+
     private void Start()
     {
         lock (_gate)
@@ -186,6 +205,8 @@ internal sealed class InApplicationSiloHost(
             await Task.Delay(DeferralCheckInterval, lifecycle.Time);
         await services.GetRequiredService<CoordinatorClient>().DisposeAsync().AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _stopping.CancelAsync();
+        // The wait for the start has no other outcomes than success and this cancellation.
+        await _backgroundStart.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Runs;
     }
 

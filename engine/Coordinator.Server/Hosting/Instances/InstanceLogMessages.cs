@@ -37,7 +37,7 @@ internal static partial class InstanceLogMessages
     [LoggerMessage(4533, LogLevel.Warning, "The connection of coordctl through the database failed: {Why}")]
     public static partial void ToolNotServed(ILogger log, string why);
 
-    [LoggerMessage(4502, LogLevel.Warning, "Locks and settings are still unavailable after {Time}. Application startup continues without them")]
+    [LoggerMessage(4502, LogLevel.Warning, "Locks and settings are still unavailable after {Time}. The application continues without them")]
     public static partial void IsNotReady(ILogger log, string time);
 
     [LoggerMessage(4503, LogLevel.Warning,

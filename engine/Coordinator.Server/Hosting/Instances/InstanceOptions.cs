@@ -175,6 +175,20 @@ public sealed class InstanceOptions
     /// </value>
     public bool TrustStorage { get; set; }
 
+    /// <summary>
+    /// Gets or sets a value indicating whether the application's host starts without waiting for Coordinator.
+    /// </summary>
+    /// <remarks>
+    /// Requests to Coordinator and startup tasks still wait, and the readiness check is unhealthy until Coordinator has
+    /// started. Enable this option only if your deployments wait for that check. A deployment that checks only for an
+    /// HTTP response can otherwise stop the last old instance before a new one is able to take over.
+    /// </remarks>
+    /// <value>
+    /// The default is the configuration value <c>Coordinator:StartInBackground</c>, or <see langword="false"/> if that
+    /// is not set.
+    /// </value>
+    public bool StartInBackground { get; set; }
+
     /// <summary>Sets <see cref="Connections"/>, regardless of whether that property was read first.</summary>
     /// <param name="connections">The mode to which all instances switch when this instance starts.</param>
     public void UseConnections(InstanceConnections connections) => (ChosenConnections, IsDefaultWrittenBack, _isDefaultRead) = (connections, false, false);
