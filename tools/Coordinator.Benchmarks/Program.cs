@@ -36,6 +36,7 @@ return args switch
     [LockBenchmarkApp.Command, .. string[] rest] => await LockBenchmarkApp.RunAsync(rest),
     ["takeover", .. string[] rest] => await TakeoverBenchmark.RunAsync(rest),
     ["containers", .. string[] rest] => await ContainerBenchmark.RunAsync(rest),
+    ["burst", .. string[] rest] => await BurstBenchmark.RunAsync(rest),
     [ContainerBenchmarkApp.Command, .. string[] rest] => ContainerBenchmarkApp.Run(rest),
     [TakeoverBenchmarkApp.Command, .. string[] rest] => TakeoverBenchmarkApp.Run(rest),
     ["lost-silo"] => await LostSiloBenchmark.RunAsync(),
@@ -45,6 +46,7 @@ return args switch
     ["footprint", "start", .. string[] rest] => await StartupCostBenchmark.RunAsync(rest),
     ["footprint", .. string[] rest] => await FootprintBenchmark.RunAsync(rest),
     [FootprintBenchmarkApp.Command, .. string[] rest] => await FootprintBenchmarkApp.RunAsync(rest),
+    [FirstResponseBenchmarkApp.Command, .. string[] rest] => await FirstResponseBenchmarkApp.RunAsync(rest),
     ["partitions", .. string[] rest] => await PartitionsBenchmark.RunAsync(rest),
     [PartitionsBenchmarkApp.Command, .. string[] rest] => await PartitionsBenchmarkApp.RunAsync(rest),
     ["instances", .. string[] rest] => await InApplicationBenchmark.RunAsync(rest),
@@ -99,12 +101,15 @@ static int Usage()
           containers [ROW]... [--rounds N]         takeovers of an aged cluster among instances with a CPU limit; N rounds (default 5); rows
                                                    are empty, orders, computing, stop, settings and blue-green, with -direct or -through;
                                                    --baseline FOLDER adds another build of this program
+          burst [ROW]... [--rounds N]              whether an instance with a CPU limit keeps its locks while it requests 150000 more; N rounds
+                                                   (default 2); rows are direct and through, with -primary or -other; --baseline FOLDER adds
+                                                   another build of this program
           lost-silo                                whether an application's healthy silos keep their locks when another silo stops responding
           starved-silo                             how long one of an application's three silos can block its thread pool and keep its lock
           snapshots [--rounds N]                   WAL of 100000 in-application locks with no settings, a full history or 20 MB, and N takeovers
                                                    (default 3) with the longest log; --baseline FOLDER adds another build of this program
-          footprint start [--rounds N]             CPU time to an application's first lock, in N rounds (default 5); each --baseline FOLDER
-                                                   adds another build of this program
+          footprint start [--rounds N]             CPU time to an application's first HTTP response and first lock, in N rounds (default 5);
+                                                   each --baseline FOLDER adds another build of this program
           footprint [--seconds N]                  connections, statements, spans, CPU, memory and restart time of an application with
                                                    AddCoordinator and with DistributedLock.Postgres, idle for N seconds (default 60);
                                                    --baseline FOLDER adds another build of this program

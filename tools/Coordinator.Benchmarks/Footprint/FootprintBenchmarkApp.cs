@@ -81,7 +81,7 @@ internal static class FootprintBenchmarkApp
 
     private static TimeSpan Seconds(string text) => TimeSpan.FromSeconds(int.Parse(text, CultureInfo.InvariantCulture));
 
-    private static void AddCoordinator(WebApplicationBuilder builder, InstanceConnections connections)
+    public static void AddCoordinator(WebApplicationBuilder builder, InstanceConnections connections)
     {
         builder.AddCoordinator("shop", options =>
         {

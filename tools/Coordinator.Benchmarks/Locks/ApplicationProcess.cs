@@ -29,6 +29,9 @@ internal sealed class ApplicationProcess : IAsyncDisposable
 
     public int Pid { get; private set; }
 
+    /// <summary>The line with which the application reported its start.</summary>
+    public string FirstLine { get; private set; } = "";
+
     public bool HasExited => _process.HasExited;
 
     /// <summary>Completes with the timestamp at which the application learned that its lock was lost.</summary>
@@ -64,7 +67,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         application._process.BeginErrorReadLine();
         try
         {
-            await application.ReadResponseAsync().WaitAsync(MaxStart);
+            application.FirstLine = await application.ReadResponseAsync().WaitAsync(MaxStart);
             if (launcher.Length > 0)
                 application.Pid = ProcessUsageReader.Tree(application.Pid)[1];
             return application;

@@ -20,6 +20,7 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client, string conn
     private const int LoadWorkers = 100;
     private const int BlockingItems = 1_000;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan BurstWait = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>How long the probe continues after the failure, so that it also covers a delayed effect.</summary>
@@ -105,6 +106,8 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client, string conn
                 return "aged";
             case ["locks", var count]:
                 return (await CycleManyAsync(int.Parse(count, CultureInfo.InvariantCulture))).ToString(CultureInfo.InvariantCulture);
+            case ["burst", var count]:
+                return $"{await LockBurst.RunAsync(client, int.Parse(count, CultureInfo.InvariantCulture), BurstWait)}";
             case ["starve", var seconds]:
                 Starve(Seconds(seconds));
                 return "starved";
