@@ -107,6 +107,24 @@ public sealed class BurstTests
     }
 
     [Fact]
+    public void A_full_session_is_not_reported_to_a_caller_whose_wait_has_ended()
+    {
+        ClientStateMachineHost host = new();
+        host.AcquireNow("held");
+        var (_, caller, acquire) = host.StartAcquire(TimeSpan.FromSeconds(1), "late");
+        host.Pass(TimeSpan.FromSeconds(1.5));
+        ClientFrame cancel = host.Take(Command.OperationOneofCase.CancelWait);
+
+        host.Respond(acquire, ErrorCode.TooManyHoldings);
+        host.Respond(cancel, ErrorCode.NotWaiting);
+        host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        host.Respond(host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, token: 43);
+
+        Assert.IsType<CallResult.Acquired>(host.Completed[caller]);
+    }
+
+    [Fact]
     public void Releases_beyond_the_limit_of_the_server_wait_in_order_and_keep_alives_continue()
     {
         ClientStateMachineHost host = new();

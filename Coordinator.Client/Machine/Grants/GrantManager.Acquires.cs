@@ -285,10 +285,11 @@ internal sealed partial class GrantManager
         }
         bool isRepeatable = result.Outcome == Outcome.Cancelled
             || (result.Error == ErrorCode.LockAlreadyHeld && acquire.Upgrades is null);
+        bool needsNextSession = result.Error == ErrorCode.TooManyHoldings && acquire.Upgrades is null && !options.IsSingleSession;
         // A canceled attempt does not show whether the lock is free, so the caller needs another attempt.
         bool needsAttempt = acquire.Cancel is null
             ? result.Outcome == Outcome.Cancelled && !CanWait(acquire)
-            : isRepeatable || (isEnd && CanWait(acquire));
+            : isRepeatable || needsNextSession || (isEnd && CanWait(acquire));
         if (needsAttempt)
         {
             ResolveAndRequeue(acquire);
@@ -304,7 +305,7 @@ internal sealed partial class GrantManager
             Reacquire(acquire);
             return;
         }
-        if (result.Error == ErrorCode.TooManyHoldings && acquire is { Caller: not null, Cancel: null, Upgrades: null } && !options.IsSingleSession)
+        if (needsNextSession && acquire is { Caller: not null, Cancel: null })
         {
             LeaveFullSession(acquire);
             return;
