@@ -23,10 +23,12 @@ internal static class BurstScenario
         await using LockHandle held = await client.Locks.AcquireAsync("shop/before-burst", WaitTimeout);
         await using LeaseHandle lease = await client.Leases.AcquireAsync("shop/burst-lease", "first", new CoordinatorClientOptions().SessionTtl);
 
-        int granted = await ClientThreadObserver.RunAsync(() => LockBurst.RunAsync(client, Locks, TimeSpan.FromSeconds(1)), () => Thread.Sleep(TimePerCall));
+        (int granted, CoordinatorException[] errors) =
+            await ClientThreadObserver.RunAsync(() => LockBurst.RunAsync(client, Locks, TimeSpan.FromSeconds(1)), () => Thread.Sleep(TimePerCall));
 
         holder.Kept(held.IsHeld);
         holder.Kept(lease.IsHeld, "A healthy holder lost its lease.");
+        Assert.Empty(errors);
         Assert.InRange(granted, 0, Locks / 2);
         HoldingDescription? description = await client.Locks.DescribeAsync(held.Name);
         Assert.NotNull(description);

@@ -59,6 +59,7 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
         await FailedHolderScenario.RunAsync(await deployment.ConnectAsync(), deployment.HolderArguments, KindOf(GetType()) == DeploymentKind.OwnSilos));
 
     [Fact]
+    [Trait("Category", "Extended")]
     public Task A_holder_requests_a_burst_of_locks() => RunAsync(async deployment => await BurstScenario.RunAsync(await deployment.ConnectAsync()));
 
     [Fact]

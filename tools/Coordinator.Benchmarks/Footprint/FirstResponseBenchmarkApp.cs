@@ -2,6 +2,7 @@ using Coordinator.Configuration;
 using Coordinator.InApplication;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Benchmarks.Footprint;
 
@@ -42,6 +43,6 @@ internal static class FirstResponseBenchmarkApp
     {
         FootprintBenchmarkApp.AddCoordinator(builder, Enum.Parse<InstanceConnections>(mode));
         if (builder.Configuration[LiveSettings] == bool.TrueString)
-            builder.Configuration.AddCoordinator("app/");
+            builder.Configuration.AddCoordinator("app/", options => options.LoggerFactory = NullLoggerFactory.Instance);
     }
 }

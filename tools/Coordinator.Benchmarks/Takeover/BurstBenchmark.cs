@@ -91,12 +91,13 @@ internal static class BurstBenchmark
         using CgroupCpuLimiter limit = CgroupCpuLimiter.Apply(instance.Pid, Cores);
         long startedAt = Stopwatch.GetTimestamp();
         TimeSpan cpuBefore = ProcessUsageReader.Of([instance.Pid]);
-        string granted = await instance.RequestAsync($"burst {Locks}").WaitAsync(MaxBurst, stopped);
+        string response = await instance.RequestAsync($"burst {Locks}").WaitAsync(MaxBurst, stopped);
         TimeSpan duration = Stopwatch.GetElapsedTime(startedAt), cpu = ProcessUsageReader.Of([instance.Pid]) - cpuBefore;
 
         // A session that received no keep-alive at the end of the burst expires only afterward.
         await Task.Delay(SettleTime, stopped);
-        return new Result(!instance.LostAt.IsCompleted, int.Parse(granted, CultureInfo.InvariantCulture), duration, cpu);
+        int[] counts = [.. response.Split(' ').Select(count => int.Parse(count, CultureInfo.InvariantCulture))];
+        return new Result(!instance.LostAt.IsCompleted, counts[0], counts[1], duration, cpu);
     }
 
     private static void Print(string build, List<Result> results)
@@ -104,6 +105,7 @@ internal static class BurstBenchmark
         string Each(Func<Result, double> figure) => string.Join(' ', results.Select(result => figure(result).ToString("F0", CultureInfo.InvariantCulture)));
 
         Console.WriteLine($"  {build,-12}work kept in {results.Count(result => result.IsKept)} of {results.Count}, granted {Each(result => result.Granted)}, "
+            + $"errors {Each(result => result.Errors)}, "
             + $"seconds {Each(result => result.Duration.TotalSeconds)}, CPU seconds {Each(result => result.Cpu.TotalSeconds)}");
     }
 
@@ -114,5 +116,6 @@ internal static class BurstBenchmark
     }
 
     /// <param name="IsKept">Whether the instance kept its lock, leadership, partitions and job run.</param>
-    private sealed record Result(bool IsKept, int Granted, TimeSpan Duration, TimeSpan Cpu);
+    /// <param name="Errors">The number of requests that failed for another reason than a timeout.</param>
+    private sealed record Result(bool IsKept, int Granted, int Errors, TimeSpan Duration, TimeSpan Cpu);
 }

@@ -107,7 +107,8 @@ internal sealed class TakeoverBenchmarkApp(CoordinatorClient client, string conn
             case ["locks", var count]:
                 return (await CycleManyAsync(int.Parse(count, CultureInfo.InvariantCulture))).ToString(CultureInfo.InvariantCulture);
             case ["burst", var count]:
-                return $"{await LockBurst.RunAsync(client, int.Parse(count, CultureInfo.InvariantCulture), BurstWait)}";
+                (int granted, CoordinatorException[] errors) = await LockBurst.RunAsync(client, int.Parse(count, CultureInfo.InvariantCulture), BurstWait);
+                return $"{granted} {errors.Length}";
             case ["starve", var seconds]:
                 Starve(Seconds(seconds));
                 return "starved";

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Coordinator.Client;
 
 namespace Coordinator.Benchmarks.Matrix.Load;
@@ -6,18 +7,19 @@ namespace Coordinator.Benchmarks.Matrix.Load;
 internal static class LockBurst
 {
     /// <summary>Runs the burst, in which a request can time out.</summary>
-    /// <returns>The number of granted locks.</returns>
-    public static async Task<int> RunAsync(CoordinatorClient client, int locks, TimeSpan wait)
+    /// <returns>The number of granted locks, and the errors other than timeouts.</returns>
+    public static async Task<(int Granted, CoordinatorException[] Errors)> RunAsync(CoordinatorClient client, int locks, TimeSpan wait)
     {
         string prefix = $"shop/burst/{Guid.NewGuid():N}";
-        LockHandle?[] results = await Task.WhenAll(Enumerable.Range(0, locks).Select(number => AcquireAsync(client, $"{prefix}/{number}", wait)));
+        ConcurrentQueue<CoordinatorException> errors = new();
+        LockHandle?[] results = await Task.WhenAll(Enumerable.Range(0, locks).Select(number => AcquireAsync(client, $"{prefix}/{number}", wait, errors)));
 
         LockHandle[] granted = [.. results.OfType<LockHandle>()];
         await Task.WhenAll(granted.Select(held => held.DisposeAsync().AsTask()));
-        return granted.Length;
+        return (granted.Length, errors.ToArray());
     }
 
-    private static async Task<LockHandle?> AcquireAsync(CoordinatorClient client, string name, TimeSpan wait)
+    private static async Task<LockHandle?> AcquireAsync(CoordinatorClient client, string name, TimeSpan wait, ConcurrentQueue<CoordinatorException> errors)
     {
         try
         {
@@ -25,6 +27,11 @@ internal static class LockBurst
         }
         catch (Exception e) when (e is CoordinatorTimeoutException or LockNotAcquiredException)
         {
+            return null;
+        }
+        catch (CoordinatorException e)
+        {
+            errors.Enqueue(e);
             return null;
         }
     }
