@@ -306,7 +306,7 @@ internal sealed partial class GrantManager
             return;
         }
 
-        if (result.Error == ErrorCode.TooManyHoldings && acquire is { Caller: not null, Cancel: null, Upgrades: null } && !options.IsSingleSession)
+        if (NeedsNextSession(acquire, result) && acquire is { Caller: not null, Cancel: null })
         {
             LeaveFullSession(acquire);
             return;
@@ -326,10 +326,13 @@ internal sealed partial class GrantManager
     {
         bool isCanceledByThisClient = acquire.Cancel is not null;
         if (isCanceledByThisClient)
-            return isRepeatable || (isEnd && CanWait(acquire));
+            return isRepeatable || NeedsNextSession(acquire, result) || (isEnd && CanWait(acquire));
 
         return result.Outcome == Outcome.Cancelled && !CanWait(acquire);
     }
+
+    private bool NeedsNextSession(AcquireOperation acquire, CommandResult result) =>
+        result.Error == ErrorCode.TooManyHoldings && acquire.Upgrades is null && !options.IsSingleSession;
 
     /// <summary>Returns whether the caller still wants the lock, and has time for a new acquire request.</summary>
     private bool ShouldReacquire(AcquireOperation acquire, CommandResult result)
