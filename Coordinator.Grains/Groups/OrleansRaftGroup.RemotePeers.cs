@@ -10,6 +10,9 @@ namespace Coordinator.Grains;
 /// <summary>Tracks the peers on other silos and forwards requests to them.</summary>
 internal sealed partial class OrleansRaftGroup
 {
+    /// <summary>The detail in the report of a peer that is loading, and therefore has no state yet.</summary>
+    public const string LoadingDetail = "loading";
+
     /// <summary>
     /// How long idle followers wait before they forget a leader that is missing from the status reports of all silos. A
     /// new leader appears in the reports within one or two polling intervals.
@@ -18,6 +21,7 @@ internal sealed partial class OrleansRaftGroup
 
     private readonly Lock _publishing = new();
     private readonly Dictionary<PeerId, RemotePeer> _remotePeers = [];
+    private readonly HashSet<PeerId> _loadingElsewhere = [];
     private PeerId _missingLeader;
     private long _leaderMissingSince;
     private int _reportedLevel;
@@ -59,6 +63,25 @@ internal sealed partial class OrleansRaftGroup
     {
         lock (_publishing)
             return _remotePeers.Values.Where(peer => peer is { Fact.Serves: true, IsStopping: false }).MaxBy(peer => peer.Fact.Term)?.Silo;
+    }
+
+    public bool IsLoading(MemberFact member)
+    {
+        PeerId peer = new(member.PeerId);
+        lock (_publishing)
+            return FindHosted(peer)?.IsLoading ?? _loadingElsewhere.Contains(peer);
+    }
+
+    /// <summary>Records whether another silo reports that it is loading a peer.</summary>
+    public void UpdateLoadingElsewhere(PeerId peer, bool isLoading)
+    {
+        lock (_publishing)
+        {
+            if (isLoading)
+                _loadingElsewhere.Add(peer);
+            else
+                _loadingElsewhere.Remove(peer);
+        }
     }
 
     /// <summary>Records the latest report of a peer on another silo. Does not block.</summary>

@@ -149,13 +149,14 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
 
     /// <summary>
     /// Returns the reports of the local peers. For a peer that is active but not running yet, the report only states
-    /// that it is on this silo.
+    /// that it is on this silo, and whether it is loading.
     /// </summary>
     public GroupFact[] Facts()
     {
         IReadOnlyList<GroupFact> here = Hosted.View().LocalPeers;
         GroupFact[] facts = [.. _hostedPeers.Keys.Order().Select(peer =>
-            here.FirstOrDefault(fact => fact.PeerId == peer.Value) ?? new GroupFact { Group = Group, PeerId = peer.Value })];
+            here.FirstOrDefault(fact => fact.PeerId == peer.Value)
+                ?? new GroupFact { Group = Group, PeerId = peer.Value, Detail = FindHosted(peer)?.IsLoading == true ? LoadingDetail : "" })];
         foreach (GroupFact fact in facts)
             fact.Place = LocationOf(PeerStatusMapper.IdOf(fact));
         return facts;

@@ -1,3 +1,4 @@
+using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Npgsql;
 using Orleans.Runtime;
@@ -85,10 +86,14 @@ internal static class AdoNetMembershipTableSealer
                 WHERE NOT EXISTS (SELECT FROM coordinator_orleans.membership WHERE deployment = $1 AND version = -2)
                 ON CONFLICT (deployment) DO UPDATE SET version = -2),
             gone AS (
-                DELETE FROM coordinator_orleans.member USING ours WHERE deployment = $1 AND (address, port, generation) <> ($2, $3, $4)
-                    AND ({SiloSql} = ANY ($11) OR ({SiloSql} <> ALL ($12) AND alive_at < $10 - interval '1 hour')))
+                DELETE FROM coordinator_orleans.member USING ours
+                WHERE ctid = ANY (ARRAY(SELECT place FROM ({MemberRowLookup.All("$1")}) AS listed)) AND (address, port, generation) <> ($2, $3, $4)
+                    AND ({SiloSql} = ANY ($11) OR ({SiloSql} <> ALL ($12) AND alive_at < $10 - interval '1 hour'))),
+            by_place AS (
+                UPDATE coordinator_orleans.member SET status = greatest(status, $7), alive_at = greatest(alive_at, $10) FROM ours
+                WHERE ctid = {MemberRowLookup.PlaceOf("$1", "$2", "$3", "$4")} RETURNING set_config('synchronous_commit', 'off', true))
             INSERT INTO coordinator_orleans.member AS s (deployment, address, port, generation, name, host, status, proxy_port, started_at, alive_at)
-            SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10 FROM ours
+            SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10 FROM ours WHERE NOT EXISTS (TABLE by_place)
             ON CONFLICT (deployment, address, port, generation) DO UPDATE SET status = greatest(s.status, $7), alive_at = greatest(s.alive_at, $10)
             RETURNING set_config('synchronous_commit', 'off', true)
             """,

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text.Json;
+using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Registers;
 using Copy = Coordinator.Replica.Registers.PaxosRegisterAcceptor<Coordinator.Grains.MembershipRegisterContent>;
@@ -126,7 +127,7 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
             $"""
             SELECT coalesce((SELECT payload FROM coordinator_orleans.grain_state WHERE {OwnRow}), ''),
                 coalesce(array_agg({AdoNetMembershipTableSealer.SiloSql}), ARRAY[]::text[]), coalesce(array_agg(alive_at), ARRAY[]::timestamptz[])
-            FROM coordinator_orleans.member WHERE deployment = $1
+            FROM ({MemberRowLookup.All("$1")}) AS listed
             """,
             row => (row.GetFieldValue<byte[]>(0), row.GetFieldValue<string[]>(1), row.GetUtcTimes(2)), cluster))[0];
         _heartbeats[database.Name] = silos.Zip(times).ToDictionary();

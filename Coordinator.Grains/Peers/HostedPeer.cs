@@ -30,6 +30,7 @@ internal sealed class HostedPeer : IAsyncDisposable
     private readonly Task _beginning;
     private readonly Lazy<Task> _stop;
     private volatile PeerLoop? _loop;
+    private volatile PeerDatabase? _loadingFrom;
     private long _ranSince;
     private int _isOver;
 
@@ -59,6 +60,9 @@ internal sealed class HostedPeer : IAsyncDisposable
     public PeerLoop? Loop => _loop;
 
     public bool Runs => _loop is not null;
+
+    /// <summary>Whether the peer is reading its state from an available database.</summary>
+    public bool IsLoading => _loadingFrom is { Outage.Problem: null };
 
     /// <summary>
     /// Starts the peer. Call this method once. Register the peer with its group first, so that the group is notified
@@ -143,6 +147,8 @@ internal sealed class HostedPeer : IAsyncDisposable
             if (_group.Tombstones.LeftOf(Key) is { } left && left > TimeSpan.Zero)
                 await Task.Delay(left, _group.Time, _stopping.Token);
             database = await _storage.OpenDatabaseAsync(Key, _stopping.Token);
+            _loadingFrom = database;
+            _group.Hosted.Changed();
             (ActivatedPeer activated, PeerAddition? addition) = await _storage.LoadAsync(Key, database, _stopping.Token);
             _ranSince = _group.Time.GetTimestamp();
             _loop = _group.Run(this, activated, addition, database);
@@ -174,6 +180,10 @@ internal sealed class HostedPeer : IAsyncDisposable
         {
             OrleansLog.PeerNotActivated(_log, Key.ToString(), e);
             GiveUp(e.Message);
+        }
+        finally
+        {
+            _loadingFrom = null;
         }
     }
 

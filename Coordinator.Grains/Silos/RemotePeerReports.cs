@@ -162,8 +162,14 @@ internal sealed class RemotePeerReports(OrleansRaftGroupList groups, PeerStorage
     private void Publish(int group)
     {
         foreach (PeerId peer in locations.PeersOf(group))
-            groups[group].UpdateRemotePeer(peer, Best(new PeerKey(group, peer)));
+        {
+            PeerKey key = new(group, peer);
+            groups[group].UpdateRemotePeer(peer, Best(key));
+            groups[group].UpdateLoadingElsewhere(peer, IsLoading(key));
+        }
     }
+
+    private bool IsLoading(PeerKey key) => _views.Values.Any(view => view.IsReached && view.Of(key) is { State: "", Detail: OrleansRaftGroup.LoadingDetail });
 
     private RemotePeer? Best(PeerKey key) => _views
         .Where(view => view.Value.IsReached)

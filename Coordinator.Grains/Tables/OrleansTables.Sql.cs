@@ -108,7 +108,7 @@ public static partial class OrleansTables
     internal static readonly (string Key, string Text)[] Queries =
     [
         ("MembershipReadAllKey",
-            $"SELECT {MemberColumns} FROM membership m LEFT JOIN member s USING (deployment) WHERE m.deployment = @DeploymentId"),
+            $"SELECT {MemberColumns} FROM membership m LEFT JOIN ({MemberRowLookup.All("@DeploymentId")}) AS s ON true WHERE m.deployment = @DeploymentId"),
         ("MembershipReadRowKey",
             $"""
             SELECT {MemberColumns} FROM membership m
@@ -144,7 +144,13 @@ public static partial class OrleansTables
                 WHERE {OneMember} AND EXISTS (SELECT FROM next) RETURNING 1)
             SELECT count(*)::integer FROM changed
             """),
-        ("UpdateIAmAlivetimeKey", $"UPDATE member SET alive_at = @IAmAliveTime WHERE {OneMember}"),
+        ("UpdateIAmAlivetimeKey",
+            $"""
+            WITH by_place AS (
+                UPDATE member SET alive_at = @IAmAliveTime
+                WHERE ctid = {MemberRowLookup.PlaceOf("@DeploymentId", "@Address", "@Port", "@Generation")} RETURNING 1)
+            UPDATE member SET alive_at = @IAmAliveTime WHERE NOT EXISTS (TABLE by_place) AND {OneMember}
+            """),
         ("DeleteMembershipTableEntriesKey",
             """
             WITH gone AS (DELETE FROM member WHERE deployment = @DeploymentId)

@@ -72,6 +72,7 @@ public static partial class OrleansTables
             if ((long)(await count.ExecuteScalarAsync(cancellationToken))! != Tables.AsSpan().Count(" TABLE IF NOT EXISTS "))
                 await ExecuteAsync(connection, Tables, cancellationToken);
         }
+        await ExecuteAsync(connection, PeriodicRowStorageOptions.ApplySql, cancellationToken);
         await using NpgsqlCommand store = new(
             "INSERT INTO OrleansQuery (QueryKey, QueryText) SELECT * FROM unnest($1, $2) ON CONFLICT (QueryKey) DO UPDATE SET QueryText = excluded.QueryText",
             connection);

@@ -45,6 +45,39 @@ public sealed class CompareTests
     }
 
     [Fact]
+    public void A_round_that_one_system_failed_has_no_ratio()
+    {
+        CompareOptions options = CompareOptions.Parse(["--rows", "cas", "--hosts", "orleans"], out _)!;
+        ComparisonRounds rounds = new();
+
+        rounds.Add("orleans", options.Rows[0], 0, Rate(9000) with { OtherCores = 0.5 });
+        rounds.Add(ComparisonRounds.Etcd, options.Rows[0], 1, Rate(100));
+        rounds.Add("orleans", options.Rows[0], 1, Rate(200));
+
+        Assert.Equal([2.0], Assert.Single(rounds.Results(options)).Ratios!);
+        Assert.Equal(0.5, rounds.MaxOtherCores);
+    }
+
+    [Fact]
+    public void The_chart_draws_a_win_and_a_loss_by_the_same_factor_with_the_same_length()
+    {
+        BenchmarkCaseResult loss = BenchmarkCaseResult.OfContenders(new BenchmarkCase("put-16k", 100), "orleans", [(Rate(100), Rate(300))]);
+        BenchmarkCaseResult win = BenchmarkCaseResult.OfContenders(new BenchmarkCase("lock", 1), "orleans", [(Rate(300), Rate(50))]) with
+        {
+            Rivals = new Dictionary<string, ComparedSystemResult> { ["etcd-go"] = ComparedSystemResult.Of([(Rate(300), Rate(100))]) },
+        };
+        BenchmarkCaseResult postgres = BenchmarkCaseResult.OfPostgres(new BenchmarkCase("fenced-append", 1), [Rate(1)]);
+
+        XElement svg = XElement.Parse(RatioChartRenderer.Draw(JsonReportFormatter.Of([loss, win, postgres]))!);
+
+        XElement[] rows = [.. svg.Elements(svg.Name.Namespace + "g")];
+        double Bar(int row, string attribute) => (double)rows[row].Element(svg.Name.Namespace + "rect")!.Attribute(attribute)!;
+        Assert.Equal(["Lock and release, 1 worker3.00×", "Write 16 KiB, 100 workers0.33×"], rows.Select(row => row.Value));
+        Assert.Equal(Bar(0, "width"), Bar(1, "width"), tolerance: 0.2);
+        Assert.Equal(Bar(0, "x"), Bar(1, "x") + Bar(1, "width"), tolerance: 0.2);
+    }
+
+    [Fact]
     public void A_plot_has_two_lines_for_each_compared_system()
     {
         BenchmarkCaseResult few = BenchmarkCaseResult.OfContenders(new BenchmarkCase("lock", 1), "orleans", [(Rate(20), Rate(10))]);

@@ -2,6 +2,7 @@ using Coordinator.Peers;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
 
 namespace Coordinator.Tests.Peers;
 
@@ -9,6 +10,7 @@ namespace Coordinator.Tests.Peers;
 [Trait("Category", "Slow")]
 public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipScenario(server)
 {
+    private readonly PostgresServer _server = server;
     private readonly RecordedLog _log = new();
 
     public override Task InitializeAsync()
@@ -40,6 +42,27 @@ public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipSc
         await Silos.StartAsync("c");
         await UntilAsync(() => Task.FromResult(Reported(3048).Length > 0), () => "the quorum recovery is logged");
         Assert.Single(Reported(3047));
+    }
+
+    [Fact]
+    public async Task A_silo_that_is_loading_is_no_quorum_loss_until_that_silo_stops()
+    {
+        await UntilAsync(() => Task.FromResult(Reported(3047).Length == Reported(3048).Length), () => "bootstrap has completed on all silos");
+        await Silos.StopAsync("c");
+        await using NpgsqlConnection blocker = await _server.ConnectAsync(await Silos.DatabaseOfAsync("c"));
+        await using NpgsqlCommand block = new("BEGIN; LOCK coordinator.snapshot_chunk", blocker);
+        await block.ExecuteNonQueryAsync();
+        await Silos.StartAsync("c");
+        await UntilAsync(() => Task.FromResult(Silos["a"].Others!.IsStarting("c")), () => "the silo is loading");
+        _log.Lines.Clear();
+
+        await Silos.StopAsync("b");
+        await UntilAsync(() => Task.FromResult(Reported(3059).Length + Reported(3047).Length > 0), () => "the wait is logged");
+        Assert.Empty(Reported(3047));
+
+        await Silos.StopAsync("c");
+        await UntilAsync(() => Task.FromResult(Reported(3047).Length > 0), () => "the quorum loss is logged");
+        Assert.EndsWith("Unavailable: b (unreachable), c (unreachable)", Reported(3047)[0], StringComparison.Ordinal);
     }
 
     [Fact]

@@ -35,10 +35,17 @@ public sealed class CompactionTests
         compacted,
         Compact(new ReplicaOptions { TailEntries = 80, CompactRowsPerWrite = rows, CompactBytesPerWrite = bytes * EntryBytes }));
 
+    [Fact]
+    public void A_write_states_the_size_of_the_entries_that_it_removes() => Assert.Equal(
+        [4L * EntryBytes, 4L * EntryBytes, 2L * EntryBytes],
+        CompactingWrites(new ReplicaOptions { TailEntries = 80, CompactBytesPerWrite = 3 * EntryBytes }).Select(write => write.CompactedBytes));
+
     /// <summary>
     /// Loads a peer and returns, for each storage write, the highest log index that the write compacts.
     /// </summary>
-    private static List<long> Compact(ReplicaOptions options)
+    private static List<long> Compact(ReplicaOptions options) => CompactingWrites(options).ConvertAll(write => write.CompactThrough);
+
+    private static List<PeerWrite> CompactingWrites(ReplicaOptions options)
     {
         Term term = new(1);
         Entry[] log = [.. Enumerable.Range(1, Entries).Select(index => new Entry(term, index, EntryType.Normal, new byte[EntryBytes - 32]))];
@@ -47,10 +54,10 @@ public sealed class CompactionTests
         MemoryStorage mirror = MemoryStorage.Load(hardState, new ConfState(), new Snapshot(Snapshot, term, new ConfState(), default), log);
         WritePipeline writes = new(
             new LoadedPeer(new PeerKey(0, new PeerId(1)), Guid.Empty, 2, 0, hardState, snapshot, log), mirror, new ObservedPeerPositions(), options);
-        List<long> compacted = [];
+        List<PeerWrite> compacted = [];
         while (writes.TryBegin(0) is { } write)
         {
-            compacted.Add(write.CompactThrough);
+            compacted.Add(write);
             writes.Committed([]);
         }
         Assert.True(writes.IsIdle);

@@ -189,6 +189,11 @@ internal static partial class PeerHostLogMessages
         + "A takeover is slow if the process has little CPU time or the cluster stores much data")]
     public static partial void OnlyPeerStartsSlowly(ILogger log, int group, string duration);
 
+    [LoggerMessage(3059, LogLevel.Warning,
+        "Group {Group} is still loading its data after {Duration}, and requests are waiting. "
+        + "Loading is slow if a process has little CPU time or the cluster stores much data")]
+    public static partial void GroupLoadsSlowly(ILogger log, int group, string duration);
+
     [LoggerMessage(3048, LogLevel.Information, "The cluster serves all groups again after {Duration}")]
     public static partial void QuorumRegained(ILogger log, string duration);
 

@@ -52,6 +52,15 @@ internal static class LargeStateBenchmark
         static SiloUnderTest[] BeginOne() => [SiloUnderTest.BeginBuild(null)];
     }
 
+    /// <summary>Fills a single silo with keys and locks, and leaves a large state with an average log.</summary>
+    public static async Task FillAsync(SiloUnderTest silo, int keys)
+    {
+        await WholeAsync([silo]);
+        await FillAsync(silo.Address, keys, keys / KeysPerLock);
+        if (keys >= LargeStateKeys)
+            await WriteAverageLogAsync(silo.Address, keys);
+    }
+
     /// <summary>Fills the silos of each build, and then restarts the builds in alternating order.</summary>
     private static async Task MeasureAsync(int keys, int restarts, params (string Name, Func<SiloUnderTest[]> Begin)[] builds)
     {

@@ -18,6 +18,22 @@ internal static class ProcessUsageReader
             ? fields[11..15].Sum(ticks => double.Parse(ticks, CultureInfo.InvariantCulture))
             : 0) / TicksPerSecond);
 
+    /// <summary>Returns the CPU time of each process by its ID, excluding children and kernel threads.</summary>
+    public static Dictionary<int, TimeSpan> OfAll()
+    {
+        const long KernelThread = 0x200000;
+        Dictionary<int, TimeSpan> times = [];
+        foreach (string folder in Directory.EnumerateDirectories("/proc"))
+        {
+            if (!int.TryParse(Path.GetFileName(folder), CultureInfo.InvariantCulture, out int pid) || LinuxProcessInfoReader.Stat(pid) is not { } fields)
+                continue;
+            if ((long.Parse(fields[6], CultureInfo.InvariantCulture) & KernelThread) == 0)
+                times[pid] = TimeSpan.FromSeconds(fields[11..13].Sum(ticks => double.Parse(ticks, CultureInfo.InvariantCulture)) / TicksPerSecond);
+        }
+
+        return times;
+    }
+
     /// <summary>Returns the CPU time of the live thread in which the JIT compiler optimizes methods.</summary>
     public static TimeSpan OfTieredCompiler(int pid)
     {

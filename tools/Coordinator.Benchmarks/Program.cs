@@ -7,6 +7,7 @@ using Coordinator.Benchmarks.Matrix;
 using Coordinator.Benchmarks.Matrix.Zones;
 using Coordinator.Benchmarks.Micro;
 using Coordinator.Benchmarks.NetworkDelay;
+using Coordinator.Benchmarks.OldTransaction;
 using Coordinator.Benchmarks.Partitions;
 using Coordinator.Benchmarks.Security;
 using Coordinator.Benchmarks.Soak;
@@ -14,6 +15,7 @@ using Coordinator.Benchmarks.Takeover;
 
 return args switch
 {
+    ["compare", "chart", .. string[] rest] => RatioChartCommand.Run(rest),
     ["compare", .. string[] rest] => await CompareCommand.RunAsync(rest),
     ["delayed", .. string[] rest] => await NetworkDelayCommand.RunAsync(rest),
     ["smoke", .. string[] rest] => await SmokeBenchmark.RunAsync(rest),
@@ -23,6 +25,8 @@ return args switch
     ["idle", .. string[] rest] => await IdleBenchmark.RunAsync(rest),
     ["log", .. string[] rest] => await RaftLogStorageBenchmark.RunAsync(rest),
     ["state", .. string[] rest] => StateMachineBenchmark.Run(rest),
+    ["old-transaction", .. string[] rest] => await OldTransactionBenchmark.RunAsync(rest),
+    ["fill", "reload", .. string[] rest] => await ReloadBenchmark.RunAsync(rest),
     ["fill", .. string[] rest] => await LargeStateBenchmark.RunAsync(rest),
     ["failover", .. string[] rest] => await FailoverBenchmark.RunAsync(rest),
     ["matrix", .. string[] rest] => await FailureMatrixCommand.RunAsync(rest),
@@ -62,6 +66,7 @@ static int Usage()
 
           compare [OPTION VALUE]...                compare three silos of each host with etcd, ZooKeeper and plain
                                                    PostgreSQL; see tools/Coordinator.Benchmarks/README.md
+          compare chart JSON SVG                   draw the ratios to etcd in a report that compare --json has saved
           delayed compare|locks [OPTION VALUE]...  the same benchmark with 1 ms added to every TCP round trip; requires root
           smoke [--seconds N] [--listen ADDRESS]   rate, p50 and p99 of acquire+release and put with 1 and 100 workers, through
                                                    the client, against a new silo (or the one at ADDRESS)
@@ -82,6 +87,10 @@ static int Usage()
                                                    N keys (default 1000000), N/10 held locks and N/100 sessions, compared with 10% of
                                                    that size and with an empty silo; --baseline FOLDER only compares the full silo with
                                                    that of another build
+          fill reload [--keys N]                   how long that silo reloads its state after a failed write, with N keys (default
+                                                   1000000), and with 10% and 1% of that size
+          old-transaction [--minutes N]            pages that heartbeats and other periodic statements read in a new database, and under
+                                                   a snapshot that is N minutes old (default 60), next to the statements of version 0.4.0
           failover [--rounds N]                    longest time without an acknowledged write when the leader is killed or frozen,
                                                    N times each (default 5), for three silos of each host and three etcd members
           matrix DEPLOYMENTS [SCENARIO]...         safety and availability while machines, links and databases fail; without arguments,

@@ -95,6 +95,9 @@ internal interface IPeerHost
     /// </summary>
     UnreportedPeerStatus DescribeAbsent(MemberFact member);
 
+    /// <summary>Returns whether a silo is loading a member that has no status report yet. Does not block.</summary>
+    bool IsLoading(MemberFact member);
+
     /// <summary>Adds each peer's current silo to a status, if the locations are databases instead of silos.</summary>
     GroupStatus AddSilos(GroupStatus status) => status;
 

@@ -6,7 +6,7 @@ namespace Coordinator.Peers;
 /// <summary>
 /// Logs an error when Raft groups lose their quorum. The error lists the missing members. Another message is logged
 /// when all groups have a quorum again. Each event is logged once, regardless of the number of groups and peers. Normal
-/// elections are too short to be logged. A group whose only peer is starting has no missing member, and gets a warning.
+/// elections are too short to be logged. A group that is only waiting for its peers to load gets a warning instead.
 /// </summary>
 internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 {
@@ -15,7 +15,11 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     /// <summary>The time between reports. Idle groups detect the same outage one by one, as they are used.</summary>
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(30);
 
+    /// <summary>The longest time for which loading peers explain a missing quorum. A load can be stuck.</summary>
+    private static readonly TimeSpan MaxLoadTime = TimeSpan.FromMinutes(2);
+
     private readonly Dictionary<HostedGroup, long> _since = [];
+    private readonly Dictionary<HostedGroup, long> _lastLoading = [];
     private readonly HashSet<HostedGroup> _reported = [];
     private readonly HashSet<HostedGroup> _starting = [];
     private long _begun;
@@ -28,6 +32,8 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         if (!group.Gateway.HasQuorum)
         {
             _since.TryAdd(group, time.GetTimestamp());
+            if (time.GetElapsedTime(_since[group]) < MaxLoadTime && AwaitsLoadingPeers(group))
+                _lastLoading[group] = time.GetTimestamp();
             return true;
         }
         if (IsQuiescedWithoutQuorum(group))
@@ -37,6 +43,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
             return true;
         }
         _since.Remove(group);
+        _lastLoading.Remove(group);
         _starting.Remove(group);
         if (_reported.Remove(group) && _reported.Count == 0)
             PeerHostLogMessages.QuorumRegained(log, DurationFormat.Of(time.GetElapsedTime(_begun)));
@@ -52,9 +59,9 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         // Skip groups that have not been bootstrapped yet, and groups whose leader only this silo cannot reach.
         HostedGroup[] lost = [.. _since.Where(one => !_reported.Contains(one.Key) && time.GetElapsedTime(one.Value) > 2 * one.Key.Host.LeaderTimeout
             && one.Key.View().Members.Count > 0 && !one.Key.Gateway.IsCutFromLeader).Select(one => one.Key)];
-        HostedGroup[] starting = Array.FindAll(lost, group => IsOnlyPeerStarting(group.View()));
+        HostedGroup[] starting = Array.FindAll(lost, group => IsOnlyPeerStarting(group.View()) || WasRecentlyLoading(group));
         if (_starting.Count == 0 && starting is [var first, ..])
-            PeerHostLogMessages.OnlyPeerStartsSlowly(log, first.Number, DurationFormat.Of(time.GetElapsedTime(_since[first])));
+            WarnOfSlowStart(first);
         _starting.UnionWith(starting);
         lost = [.. lost.Except(starting)];
         if (lost.Length == 0 || (_reported.Count > 0 && time.GetElapsedTime(_reportedAt) < ReportInterval))
@@ -63,7 +70,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         if (_reported.Count == 0)
             _begun = lost.Min(group => _since[group]);
         _reported.UnionWith(lost);
-        string[] missing = [.. lost.SelectMany(group => FindMissing(group.View())).Distinct().Order(StringComparer.Ordinal)];
+        string[] missing = [.. lost.SelectMany(group => FindMissing(group.View(), group.Host)).Distinct().Order(StringComparer.Ordinal)];
         PeerHostLogMessages.QuorumLost(
             log, lost.Length, groups,
             missing.Length == 0
@@ -79,12 +86,40 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
         && group.View().Voters() is var (voters, caughtUp) && caughtUp * 2 <= voters;
 
     private static bool IsOnlyPeerStarting(GroupStatusView view) =>
-        view.Members is [var only] && view.FactOf(only) is { } fact && (fact.State == "comparing" || PeerStatusMapper.Runs(fact));
+        view.Members is [var only] && view.FactOf(only) is { } fact && HasStarted(fact);
 
-    private static IEnumerable<string> FindMissing(GroupStatusView view) =>
+    private static bool HasStarted(GroupFact fact) => fact.State == "comparing" || PeerStatusMapper.Runs(fact);
+
+    /// <summary>Returns whether the group lacks a majority only until its peers have loaded their state.</summary>
+    private static bool AwaitsLoadingPeers(HostedGroup group)
+    {
+        GroupStatusView view = group.View();
+        MemberFact[] voters = [.. view.Members.Where(member => member.Voter)];
+        int loading = voters.Count(member => view.FactOf(member) is { } fact ? IsReplaying(fact) : group.Host.IsLoading(member));
+        int loaded = voters.Count(member => view.FactOf(member) is { } fact && HasStarted(fact) && !IsReplaying(fact));
+        return 2 * loaded <= voters.Length && 2 * (loaded + loading) > voters.Length;
+    }
+
+    private static bool IsReplaying(GroupFact fact) => PeerStatusMapper.Runs(fact) && fact.AppliedIndex < fact.CommitIndex;
+
+    /// <summary>Returns whether the group is loading, or has not had the time for an election since then.</summary>
+    private bool WasRecentlyLoading(HostedGroup group) =>
+        _lastLoading.TryGetValue(group, out long loadingAt) && time.GetElapsedTime(loadingAt) <= 2 * group.Host.LeaderTimeout;
+
+    private void WarnOfSlowStart(HostedGroup group)
+    {
+        string duration = DurationFormat.Of(time.GetElapsedTime(_since[group]));
+        if (group.View().Members.Count == 1)
+            PeerHostLogMessages.OnlyPeerStartsSlowly(log, group.Number, duration);
+        else
+            PeerHostLogMessages.GroupLoadsSlowly(log, group.Number, duration);
+    }
+
+    private static IEnumerable<string> FindMissing(GroupStatusView view, IPeerHost host) =>
         from member in view.Members
         let fact = view.FactOf(member)
         where (member.Voter || member.Outgoing) && (fact is null || !PeerStatusMapper.Runs(fact))
+        let absence = host.IsLoading(member) ? "loading" : "unreachable"
         select $"{(view.Members.Count == 1 ? "the primary instance" : member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}")} "
-            + $"({(fact is null ? "unreachable" : $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':'))})";
+            + $"({(fact is null ? absence : $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':'))})";
 }

@@ -73,6 +73,10 @@ internal sealed class RemoteSiloStatusCache(
     public bool RunsAll(string silo) => IsUp(silo) && _facts.GetValueOrDefault(silo) is { AllRun: true, Stopping: false } reported
         && reported.ClusterId == ClusterId;
 
+    /// <summary>Returns whether the silo has reported that it is still starting the peers in its database.</summary>
+    public bool IsStarting(string silo) => IsUp(silo) && _facts.TryGetValue(silo, out ReportedFacts reported)
+        && reported is { AllRun: false, Stopping: false } && reported.ClusterId == ClusterId;
+
     /// <summary>Returns the feature level that each reachable silo supports.</summary>
     public IReadOnlyList<SiloFeatureLevel> SupportedLevels() =>
         [.. Ids.Where(IsUp).Select(silo => new SiloFeatureLevel(silo, _facts.GetValueOrDefault(silo).SupportedLevel))];

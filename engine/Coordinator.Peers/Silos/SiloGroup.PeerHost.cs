@@ -125,6 +125,9 @@ public sealed partial class SiloGroup
     ValueTask<bool?> IPeerHost.IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken) =>
         ValueTask.FromResult<bool?>(peer.Silo == Options.SiloId || Others is null || Others.RunsAll(peer.Silo));
 
+    bool IPeerHost.IsLoading(MemberFact member) =>
+        Others is null || member.Silo == Options.SiloId ? !AllRun && Storage.Outage.Problem is null : Others.IsStarting(member.Silo);
+
     UnreportedPeerStatus IPeerHost.DescribeAbsent(MemberFact member)
     {
         string silo = member.Silo;

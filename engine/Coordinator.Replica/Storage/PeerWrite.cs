@@ -54,6 +54,9 @@ public sealed record PeerWrite
     /// index.
     /// </summary>
     public long CompactThrough { get; init; }
+
+    /// <summary>The approximate size of the entries that <see cref="CompactThrough"/> removes.</summary>
+    internal long CompactedBytes { get; init; }
 }
 
 /// <summary>

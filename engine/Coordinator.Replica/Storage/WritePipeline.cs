@@ -162,6 +162,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         if (!MustWrite && !lazilyDue && !CompactionDue)
             return null;
         _inFlightPromises = MustWrite;
+        (long compactThrough, long compactedBytes) = _install is null ? NextCompaction() : default;
         InFlight = new PeerWrite
         {
             Key = _key,
@@ -171,7 +172,8 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
             Entries = _pending,
             Snapshot = _prepared?.Pointer,
             ReplaceLog = _install is not null,
-            CompactThrough = _install is null ? NextCompaction() : 0,
+            CompactThrough = compactThrough,
+            CompactedBytes = compactedBytes,
             Sightings = sightings.TakeUnstored(),
         };
         _inFlightEntries = _pending;
@@ -246,19 +248,21 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
     }
 
     /// <summary>
-    /// Returns the index up to which the next write compacts the log, or 0 if no compaction is due. A write must be
-    /// able to remove more data than it adds. Otherwise, the log would keep growing under a high write load.
+    /// Returns the last index and the size of the entries that the next write removes, or zeros if no compaction is
+    /// due. A write must be able to remove more data than it adds. Otherwise, the log would keep growing under load.
     /// </summary>
-    private long NextCompaction()
+    private (long Through, long Bytes) NextCompaction()
     {
         if (!CompactionDue)
-            return 0;
+            return default;
+
         long last = Math.Min(_compactTarget, _compactedThrough + Math.Max(options.CompactRowsPerWrite, 2 * _pending.Count));
-        long bytes = Math.Max(options.CompactBytesPerWrite, 2 * UnwrittenBytes);
-        long through = _compactedThrough + 1;
-        while (through < last && (bytes -= SizeAt(mirror, through + 1)) >= 0)
-            through++;
-        return through;
+        long maxBytes = Math.Max(options.CompactBytesPerWrite, 2 * UnwrittenBytes);
+        long first = _compactedThrough + 1, through = first, bytesAfterFirst = 0;
+        while (through < last && bytesAfterFirst + SizeAt(mirror, through + 1) <= maxBytes)
+            bytesAfterFirst += SizeAt(mirror, ++through);
+
+        return (through, SizeAt(mirror, first) + bytesAfterFirst);
     }
 
     /// <summary>Returns the commit index to write, which never exceeds the last stored index (safety rule 8).</summary>

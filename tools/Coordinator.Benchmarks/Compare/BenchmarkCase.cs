@@ -18,7 +18,7 @@ internal sealed record BenchmarkCase(string Name, int Workers)
         new("lock", 1), new("lock", 100), new("lock", 500), Cold,
         new("lock-contended", 10) { Connections = 10 },
         new("put-100", 1), new("put-100", 100), new("put-100", 500),
-        new("put-1k", 100), new("put-16k", 100),
+        new("put-1k", 100), new("put-16k", 100) { Periods = 4 },
         new("get-linearizable", 100), new("get-serializable", 100),
         new("cas", 100),
         new("lease-renew", 100),
@@ -44,6 +44,30 @@ internal sealed record BenchmarkCase(string Name, int Workers)
 
     /// <summary>Whether this benchmark is a baseline that is measured only on plain PostgreSQL.</summary>
     public bool Baseline { get; init; }
+
+    /// <summary>The measured time as a multiple of <c>--seconds</c>. Large values need to include snapshots.</summary>
+    public int Periods { get; init; } = 1;
+
+    /// <summary>The name of the operation and its load in a chart.</summary>
+    public string Title => Name switch
+    {
+        "lock" => $"Lock and release, {Load}",
+        "lock-cold" => $"Lock and release, first 10 s, {Load}",
+        "lock-contended" => $"One contended lock, {Load}",
+        "put-100" => $"Write 100 bytes, {Load}",
+        "put-1k" => $"Write 1 KiB, {Load}",
+        "put-16k" => $"Write 16 KiB, {Load}",
+        "cas" => $"Conditional write, {Load}",
+        "get-linearizable" => $"Linearizable read, {Load}",
+        "get-serializable" => $"Serializable read, {Load}",
+        "lease-renew" => $"Lease renewal, {Load}",
+        "keepalive" => $"Session keep-alive, {Load}",
+        "watch-fanout" => FormattableString.Invariant($"Notify one watch in each of {Workers:N0} clients"),
+        "watch-multiplexed" => FormattableString.Invariant($"Notify {Workers:N0} watches in ten clients"),
+        _ => $"{Name}, {Load}",
+    };
+
+    private string Load => Workers == 1 ? "1 worker" : FormattableString.Invariant($"{Workers:N0} workers");
 
     /// <summary>The size in bytes of the value that each write stores.</summary>
     public int ValueBytes => Name switch

@@ -12,11 +12,15 @@ internal sealed record BenchmarkCaseResult(
     /// <summary>The results of the systems that <c>--rivals</c> selects, by name.</summary>
     public IReadOnlyDictionary<string, ComparedSystemResult>? Rivals { get; init; }
 
+    /// <summary>The ratio to etcd in each round.</summary>
+    public IReadOnlyList<double>? Ratios { get; private init; }
+
     public static BenchmarkCaseResult OfContenders(
         BenchmarkCase row, string host, IReadOnlyList<(BenchmarkTargetResult Coordinator, BenchmarkTargetResult Etcd)> rounds)
     {
         ComparedSystemResult etcd = ComparedSystemResult.Of(rounds);
-        return new(row, host, BenchmarkTargetResult.MedianOf([.. rounds.Select(round => round.Coordinator)]), etcd.Figures, null, etcd.Ratio);
+        BenchmarkTargetResult coordinator = BenchmarkTargetResult.MedianOf([.. rounds.Select(round => round.Coordinator)]);
+        return new(row, host, coordinator, etcd.Figures, null, etcd.Ratio) { Ratios = etcd.Ratios };
     }
 
     public static BenchmarkCaseResult OfPostgres(BenchmarkCase row, IReadOnlyList<BenchmarkTargetResult> rounds) =>
@@ -24,10 +28,12 @@ internal sealed record BenchmarkCaseResult(
 }
 
 /// <summary>The median results of a system that Coordinator is compared with.</summary>
-/// <param name="Ratio">The median of Coordinator's throughput divided by this system's in the same round.</param>
-internal sealed record ComparedSystemResult(BenchmarkTargetResult Figures, double Ratio)
+/// <param name="Ratios">Coordinator's throughput divided by this system's, in each round.</param>
+internal sealed record ComparedSystemResult(BenchmarkTargetResult Figures, IReadOnlyList<double> Ratios)
 {
+    public double Ratio => BenchmarkTargetResult.Median(Ratios);
+
     public static ComparedSystemResult Of(IReadOnlyList<(BenchmarkTargetResult Coordinator, BenchmarkTargetResult Rival)> rounds) => new(
         BenchmarkTargetResult.MedianOf([.. rounds.Select(round => round.Rival)]),
-        BenchmarkTargetResult.Median(rounds.Select(round => round.Coordinator.OpsPerSecond / round.Rival.OpsPerSecond)));
+        [.. rounds.Select(round => round.Coordinator.OpsPerSecond / round.Rival.OpsPerSecond)]);
 }

@@ -22,6 +22,9 @@ internal sealed record BenchmarkTargetResult
     /// <summary>The peak memory use of all server processes combined.</summary>
     public required double PeakMebibytes { get; init; }
 
+    /// <summary>The cores that all other processes used. For several rounds, the value is the maximum.</summary>
+    public double OtherCores { get; init; }
+
     public static BenchmarkTargetResult MedianOf(IReadOnlyCollection<BenchmarkTargetResult> rounds) => new()
     {
         OpsPerSecond = Median(rounds.Select(round => round.OpsPerSecond)),
@@ -32,6 +35,7 @@ internal sealed record BenchmarkTargetResult
         ProcessorSeconds = rounds.First().ProcessorSeconds.Keys.ToDictionary(
             name => name, name => Median(rounds.Select(round => round.ProcessorSeconds[name]))),
         PeakMebibytes = rounds.Max(round => round.PeakMebibytes),
+        OtherCores = rounds.Max(round => round.OtherCores),
     };
 
     public static double Median(IEnumerable<double> values)

@@ -1,4 +1,4 @@
-using Coordinator.Benchmarks.Etcd;
+using Coordinator.Benchmarks.Log;
 
 namespace Coordinator.Benchmarks.Compare;
 
@@ -10,16 +10,21 @@ internal sealed class CompareCommand
     private readonly CompareOptions _options;
     private readonly CancellationToken _stopped;
     private readonly ProgressBar _progress;
-    private readonly List<BenchmarkCaseResult> _results = [];
+    private readonly ComparedSystems _systems;
+    private readonly ComparisonRounds _rounds = new();
+    private int _round;
     private bool _hasFailed;
 
     private CompareCommand(CompareOptions options, CancellationToken stopped)
     {
         _options = options;
         _stopped = stopped;
-        int compared = options.Rows.Where(row => !row.Baseline).Sum(row => row == BenchmarkCase.Cold ? 1 : options.Rounds) * options.Hosts.Count;
-        _progress = new ProgressBar(compared + (options.Rows.Count(row => row.Baseline) * options.Rounds));
+        int turns = IsCompared ? ComparedSystems.NamesOf(options).Count : 0;
+        _progress = new ProgressBar((turns + (options.Rows.Any(row => row.Baseline) ? 1 : 0)) * options.Rounds);
+        _systems = new ComparedSystems(options, _progress, RecordAsync, stopped);
     }
+
+    private bool IsCompared => _options.Rows.Any(row => !row.Baseline);
 
     /// <summary>Runs the comparison.</summary>
     /// <returns>
@@ -46,86 +51,82 @@ internal sealed class CompareCommand
     private async Task<int> RunAsync()
     {
         Console.WriteLine(MachineDescription.Description);
-        Console.WriteLine(TextReportFormatter.Head);
-        bool areBaselinesDone = false;
-        foreach (string host in _options.Hosts)
+        try
         {
-            _progress.Begin($"starting silos of the {host} host");
-            await using SiloCluster silos = await SiloCluster.StartAsync(host == "orleans", _stopped);
-            if (_options.Rows.Any(row => !row.Baseline))
-            {
-                _progress.Begin("starting etcd");
-                await using EtcdCluster etcd = await EtcdCluster.StartAsync(_options.Etcd ?? EtcdCluster.Program, _stopped);
-                _progress.Clear();
-                Console.WriteLine($"etcd {await etcd.ReadVersionAsync(_stopped)}");
-                await using ComparedSystems comparison = new(silos, host, await silos.AddressesAsync(_stopped), etcd, _options, _progress, _stopped);
-                await comparison.StartRivalsAsync();
-                if (_options.Rows.Contains(BenchmarkCase.Cold))
-                    await AddAsync(BenchmarkCase.Cold, comparison.MeasureColdAsync);
-                await comparison.WarmUpAsync();
-                foreach (BenchmarkCase row in _options.Rows.Where(row => !row.Baseline && row != BenchmarkCase.Cold))
-                    await AddAsync(row, () => comparison.MeasureAsync(row));
-                string idle = TextReportFormatter.OfIdle(await comparison.MeasureIdleAsync());
-                _progress.Clear();
-                Console.WriteLine(idle);
-            }
-            if (areBaselinesDone)
-                continue;
-            PostgresBenchmarkTarget postgres = new(silos.PeerServers);
-            foreach (BenchmarkCase row in _options.Rows.Where(row => row.Baseline))
-                await AddAsync(row, () => MeasureAloneAsync(row, postgres));
-            areBaselinesDone = true;
-            // If only PostgreSQL baseline benchmarks were selected, skip the remaining hosts, because those results do
-            // not depend on the host.
-            if (_options.Rows.All(row => row.Baseline))
-                break;
+            if (IsCompared)
+                await CompareAsync();
+            if (_options.Rows.Any(row => row.Baseline))
+                await MeasurePostgresAsync();
         }
-        _progress.Clear();
+        finally
+        {
+            // A canceled or failed run also reports its partial results.
+            Report();
+        }
+
         return _hasFailed ? 1 : 0;
     }
 
-    private async Task<BenchmarkCaseResult> MeasureAloneAsync(BenchmarkCase row, PostgresBenchmarkTarget postgres)
+    private async Task CompareAsync()
     {
-        List<BenchmarkTargetResult> rounds = [];
-        for (int round = 0; round < _options.Rounds; round++)
+        await _systems.WarmUpClientAsync();
+        await AlternatingRounds.MeasureAsync(ComparedSystems.NamesOf(_options), _options.Rounds, async (system, round) =>
         {
-            _progress.Begin($"{row.Name}, {row.Workers} workers, round {round + 1} of {_options.Rounds}");
-            rounds.Add(await WorkloadRunner.RunAsync(postgres, row, WorkloadRunner.WarmUpOf(_options.Duration), _options.Duration, _stopped));
+            _round = round;
+            await _systems.RunTurnAsync(system);
             _progress.End();
-        }
-        return BenchmarkCaseResult.OfPostgres(row, rounds);
+            return true;
+        });
     }
 
-    /// <summary>
-    /// Runs one benchmark, which is one row of the report. A failure is reported and does not stop the other
-    /// benchmarks.
-    /// </summary>
-    private async Task AddAsync(BenchmarkCase row, Func<Task<BenchmarkCaseResult>> measure)
+    private async Task MeasurePostgresAsync()
     {
+        const int Servers = 3;
+        await using BenchmarkPostgresServers servers = await BenchmarkPostgresServers.StartAsync(Servers, _stopped);
+        PostgresBenchmarkTarget postgres = new(servers.Servers);
+        TimeSpan warmUp = WorkloadRunner.WarmUpOf(_options.Duration);
+        for (_round = 0; _round < _options.Rounds; _round++)
+        {
+            foreach (BenchmarkCase row in _options.Rows.Where(row => row.Baseline))
+                await RecordAsync(ComparisonRounds.Postgres, row, () => WorkloadRunner.RunAsync(postgres, row, warmUp, _options.Duration, _stopped));
+            _progress.End();
+        }
+    }
+
+    /// <summary>Runs one measurement. A failure is reported and does not stop the other measurements.</summary>
+    private async Task RecordAsync(string system, BenchmarkCase row, Func<Task<BenchmarkTargetResult>> measure)
+    {
+        _progress.Begin($"{system}, {row.Name}, {row.Workers} workers, round {_round + 1} of {_options.Rounds}");
         try
         {
-            BenchmarkCaseResult result = await measure();
-            _results.Add(result);
-            _progress.Clear();
-            Console.WriteLine(TextReportFormatter.Of(result));
-            Write();
+            _rounds.Add(system, row, _round, await measure());
         }
         catch (Exception e) when (!_stopped.IsCancellationRequested)
         {
             _hasFailed = true;
             _progress.Clear();
-            Console.Error.WriteLine($"Failed to measure {row.Name} with {row.Workers} workers: {e}");
+            Console.Error.WriteLine($"Failed to measure {row.Name} with {row.Workers} workers on {system}: {e}");
         }
     }
 
-    /// <summary>
-    /// Writes the output files. It is called after each benchmark, so that a canceled run keeps its partial results.
-    /// </summary>
-    private void Write()
+    private void Report()
     {
-        if (_options.JsonFile is { } file)
-            File.WriteAllText(file, JsonReportFormatter.Of(_results));
+        _progress.Clear();
+        List<BenchmarkCaseResult> results = [.. _rounds.Results(_options)];
+        if (results.Count == 0)
+            return;
+
+        Console.WriteLine(TextReportFormatter.Head);
+        foreach (BenchmarkCaseResult result in results)
+            Console.WriteLine(TextReportFormatter.Of(result));
+        Console.WriteLine(TextReportFormatter.OfOtherProcesses(_rounds.MaxOtherCores));
+
+        string json = JsonReportFormatter.Of(results);
+        if (_options.JsonFile is { } jsonFile)
+            File.WriteAllText(jsonFile, json);
+        if (_options.ChartFile is { } chartFile && RatioChartRenderer.Draw(json) is { } chart)
+            File.WriteAllText(chartFile, chart);
         if (_options.PlotFolder is { } folder)
-            LatencyPlotWriter.Write(folder, _results);
+            LatencyPlotWriter.Write(folder, results);
     }
 }

@@ -12,7 +12,7 @@ internal sealed record CompareOptions
     public static string Usage { get; } =
         $"""
         compare [OPTION VALUE]...
-          --rows LIST       comma-separated row names; default: all of
+          --rows LIST       comma-separated row names, or compared for the rows with etcd; default: all of
                             {string.Join(",\n                    ", BenchmarkCase.Names.Chunk(5).Select(names => string.Join(", ", names)))}
           --hosts LIST      orleans, cluster; default: both
           --rivals LIST     also measure {string.Join(", ", ComparedSystemNames.All)} through their own clients; default: none
@@ -20,8 +20,9 @@ internal sealed record CompareOptions
           --baseline FOLDER also measure the servers of another build of this program
           --seconds N       duration of each measurement, 1 to {MaxSeconds}; default 5
           --warm-up N       seconds of warm-up load for newly started silos, 1 to {MaxSeconds}; default 60
-          --rounds N        number of rounds (medians are reported), 1 to {MaxRounds}; default 3
+          --rounds N        number of turns of each system (medians are reported), 1 to {MaxRounds}; default 3
           --json FILE       write the results to this file
+          --chart FILE      write an SVG chart of the ratios to etcd
           --plots FOLDER    write SVG plots of latency versus throughput for rows with several worker counts
         """;
 
@@ -44,6 +45,8 @@ internal sealed record CompareOptions
     public string? BaselineBuild { get; init; }
 
     public string? JsonFile { get; private init; }
+
+    public string? ChartFile { get; private init; }
 
     public string? PlotFolder { get; private init; }
 
@@ -72,10 +75,12 @@ internal sealed record CompareOptions
         problem = "";
         switch (option)
         {
+            case "--rows" when value == "compared":
+                return this with { Rows = [.. BenchmarkCase.All.Where(row => !row.Baseline)] };
             case "--rows" when Choose(value, BenchmarkCase.Names, out problem) is { } names:
                 return this with { Rows = [.. BenchmarkCase.All.Where(row => names.Contains(row.Name))] };
             case "--hosts" when Choose(value, Hosts, out problem) is { } hosts:
-                return this with { Hosts = hosts };
+                return this with { Hosts = [.. hosts.Distinct()] };
             case "--rivals" when Choose(value, ComparedSystemNames.All, out problem) is { } rivals:
                 return this with { Rivals = [.. rivals.Distinct()] };
             case "--seconds" when Number(value, MaxSeconds, out problem) is { } seconds:
@@ -91,6 +96,8 @@ internal sealed record CompareOptions
                 return null;
             case "--json":
                 return this with { JsonFile = value };
+            case "--chart":
+                return this with { ChartFile = value };
             case "--plots":
                 return this with { PlotFolder = value };
             default:

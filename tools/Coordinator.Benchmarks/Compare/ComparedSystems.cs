@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Coordinator.Benchmarks.Etcd;
 using Coordinator.Benchmarks.Rivals;
 using Coordinator.Benchmarks.Security;
@@ -6,14 +5,17 @@ using Coordinator.Client;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>
-/// The running systems of one comparison: a Coordinator cluster, etcd and the selected rivals. They alternate within
-/// each round, so that background load affects them equally.
-/// </summary>
-internal sealed class ComparedSystems : IAsyncDisposable
+/// <summary>Gives each system of a comparison its turn, in which new servers start, run all rows and stop.</summary>
+/// <remarks>
+/// Invariant: only one system exists at a time, including its clients. Pausing the other systems would not be enough,
+/// because they would resume with expired sessions and an election, and recover during their own measurement.
+/// </remarks>
+/// <param name="record">Receives the name of a system, a row, and the measurement to run.</param>
+internal sealed class ComparedSystems(
+    CompareOptions options, ProgressBar progress, Func<string, BenchmarkCase, Func<Task<BenchmarkTargetResult>>, Task> record, CancellationToken stopped)
 {
     private static readonly TimeSpan ColdPeriod = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan IdlePeriod = TimeSpan.FromSeconds(20);
+    private static readonly BenchmarkCase ColdLocks = BenchmarkCase.Cold with { Name = "lock" };
 
     // The first row uses every client, so that all of them find the leader, as long-lived busy clients do.
     private static readonly BenchmarkCase[] WarmUpRows =
@@ -23,139 +25,126 @@ internal sealed class ComparedSystems : IAsyncDisposable
         BenchmarkCase.All.Single(row => row.Name == "lock-contended"), new("lock", 1), new("put-100", 1),
     ];
 
-    private readonly CompareOptions _options;
-    private readonly ProgressBar _progress;
-    private readonly CancellationToken _stopped;
-    private readonly List<CoordinatorClient> _clients = [];
-    private readonly CoordinatorBenchmarkTarget _coordinator;
-    private readonly EtcdCluster _etcdCluster;
-    private readonly EtcdBenchmarkTarget _etcd;
-    private readonly List<ComparedSystem> _rivals = [];
-    private SiloCluster? _baselineSilos;
-    private CoordinatorBenchmarkTarget[] _baseline = [];
+    private bool _hasRunEtcd;
 
-    /// <summary>Creates a comparison.</summary>
-    /// <param name="endpoints">
-    /// The addresses of all silos, with the leader's first. The clients receive them in reverse order, so that they
-    /// start on a follower.
-    /// </param>
-    public ComparedSystems(
-        SiloCluster silos, string host, string[] endpoints, EtcdCluster etcd, CompareOptions options, ProgressBar progress, CancellationToken stopped)
+    private bool MeasuresCold => options.Rows.Contains(BenchmarkCase.Cold);
+
+    private IEnumerable<BenchmarkCase> WarmRows => options.Rows.Where(row => !row.Baseline && row != BenchmarkCase.Cold);
+
+    /// <summary>Returns the names of the systems that have a turn. etcd's turn includes its Go client.</summary>
+    public static IReadOnlyList<string> NamesOf(CompareOptions options) =>
+    [
+        .. options.Hosts,
+        .. options.BaselineBuild is null ? [] : options.Hosts.Select(ComparisonRounds.BaselineOf),
+        ComparisonRounds.Etcd,
+        .. options.Rivals.Where(rival => rival != ComparedSystemNames.EtcdGo),
+    ];
+
+    /// <summary>Warms the client on spare servers, so that no cold measurement includes its JIT compilation.</summary>
+    public async Task WarmUpClientAsync()
     {
-        (_options, _progress, _stopped) = (options, progress, stopped);
-        _coordinator = Connect(silos, host, endpoints);
-        (_etcdCluster, _etcd) = (etcd, new EtcdBenchmarkTarget(etcd));
+        if (!MeasuresCold)
+            return;
+
+        progress.Begin("warming up the client");
+        await using SiloCluster spare = await SiloCluster.StartAsync(isOrleans: false, stopped);
+        await WorkloadRunner.WarmUpAsync(new CoordinatorBenchmarkTarget(spare, "spare"), ColdLocks, 2 * ColdPeriod, stopped);
     }
 
-    public async Task StartRivalsAsync()
+    public Task RunTurnAsync(string name)
     {
-        if (_options.BaselineBuild is { } build)
+        progress.Begin($"starting {name}");
+        if (name == ComparisonRounds.Etcd)
+            return RunEtcdAsync();
+        if (name == ComparedSystemNames.ZooKeeper)
+            return RunZooKeeperAsync();
+
+        string host = options.Hosts.Single(one => name == one || name == ComparisonRounds.BaselineOf(one));
+        return RunCoordinatorAsync(name, isOrleans: host == "orleans", name == host ? null : options.BaselineBuild);
+    }
+
+    private async Task RunCoordinatorAsync(string name, bool isOrleans, string? build)
+    {
+        await using SiloCluster silos = await SiloCluster.StartAsync(isOrleans, BenchmarkSecurityOptions.None, build, stopped);
+        // The leader's address comes first, and the clients start on a follower.
+        string[] endpoints = [.. Enumerable.Reverse(await silos.AddressesAsync(stopped))];
+        CoordinatorClientOptions client = new() { Endpoints = endpoints, RequestTimeout = CoordinatorBenchmarkTarget.WaitTimeout };
+        CoordinatorClient[] clients = [.. Enumerable.Range(0, BenchmarkCase.MaxConnections).Select(_ => new CoordinatorClient(client))];
+        await using ParallelDisposal disposal = new(clients);
+        CoordinatorBenchmarkTarget coordinator = new(silos, name) { SharedClients = clients };
+
+        await MeasureColdAsync(coordinator);
+        await WarmUpAsync(coordinator, options.WarmUp);
+        foreach (BenchmarkCase row in WarmRows)
+            await MeasureAsync(coordinator, row);
+    }
+
+    private async Task RunEtcdAsync()
+    {
+        await using EtcdCluster cluster = await EtcdCluster.StartAsync(options.Etcd ?? EtcdCluster.Program, stopped);
+        await using ComparedSystem? goClient =
+            options.Rivals.Contains(ComparedSystemNames.EtcdGo) ? await ComparedSystem.StartAsync(new EtcdGoClientSystem(cluster), stopped) : null;
+        EtcdBenchmarkTarget etcd = new(cluster);
+
+        // etcd is precompiled. Only the gRPC client in this process needs a warm-up, and only once.
+        if (!_hasRunEtcd)
         {
-            _progress.Begin("starting the baseline");
-            _baselineSilos = await SiloCluster.StartAsync(_coordinator.Name == "orleans", BenchmarkSecurityOptions.None, build, _stopped);
-            _baseline = [Connect(_baselineSilos, "baseline", await _baselineSilos.AddressesAsync(_stopped))];
+            progress.Clear();
+            Console.WriteLine($"etcd {await cluster.ReadVersionAsync(stopped)}");
+            await WarmUpAsync(etcd, options.WarmUp / 3);
+            _hasRunEtcd = true;
         }
-        foreach (string name in _options.Rivals)
+
+        await MeasureColdAsync(etcd);
+        await MeasureColdAsync(goClient);
+        foreach (BenchmarkCase row in WarmRows)
         {
-            _progress.Begin($"starting {name}");
-            _rivals.Add(await ComparedSystem.StartAsync(name, _etcdCluster, _stopped));
+            await MeasureAsync(etcd, row);
+            await MeasureAsync(goClient, row);
         }
     }
 
-    /// <summary>Measures the first ten seconds of load on the new servers. This can be done only once.</summary>
-    public async Task<BenchmarkCaseResult> MeasureColdAsync()
+    private async Task RunZooKeeperAsync()
     {
-        BenchmarkCase locks = BenchmarkCase.Cold with { Name = "lock" };
-        // Warm the client on other servers. Otherwise, only the first measured build would pay for its JIT compilation.
-        _progress.Begin("warming up the client");
-        await using (SiloCluster spare = await SiloCluster.StartAsync(isOrleans: false, _stopped))
-            await WorkloadRunner.WarmUpAsync(new CoordinatorBenchmarkTarget(spare, "spare"), locks, 2 * ColdPeriod, _stopped);
-        return await MeasureAsync(locks, rounds: 1, TimeSpan.Zero, ColdPeriod) with { Row = BenchmarkCase.Cold };
+        await using ComparedSystem zooKeeper = await ComparedSystem.StartAsync(new ZooKeeperSystem(), stopped);
+        await MeasureColdAsync(zooKeeper);
+
+        progress.Begin($"warming up {zooKeeper.Name}");
+        BenchmarkCase[] warmUpRows = [.. WarmUpRows.Where(zooKeeper.Supports)];
+        foreach (BenchmarkCase row in warmUpRows)
+            await zooKeeper.MeasureAsync(row, options.WarmUp / warmUpRows.Length, stopped);
+
+        foreach (BenchmarkCase row in WarmRows)
+            await MeasureAsync(zooKeeper, row);
     }
 
-    /// <summary>Puts load on the systems whose JIT compiler recompiles hot code. etcd is precompiled.</summary>
-    public async Task WarmUpAsync()
+    private async Task WarmUpAsync(IBenchmarkTarget system, TimeSpan duration)
     {
-        _progress.Begin("warming up");
-        TimeSpan share = _options.WarmUp / WarmUpRows.Length;
+        progress.Begin($"warming up {system.Name}");
         foreach (BenchmarkCase row in WarmUpRows)
+            await WorkloadRunner.WarmUpAsync(system, row, duration / WarmUpRows.Length, stopped);
+    }
+
+    private Task MeasureColdAsync(IBenchmarkTarget system) => MeasuresCold
+        ? record(system.Name, BenchmarkCase.Cold, () => WorkloadRunner.RunAsync(system, ColdLocks, TimeSpan.Zero, ColdPeriod, stopped))
+        : Task.CompletedTask;
+
+    private Task MeasureColdAsync(ComparedSystem? rival) => MeasuresCold && rival is not null
+        ? record(rival.Name, BenchmarkCase.Cold, () => rival.MeasureAsync(ColdLocks, ColdPeriod, stopped))
+        : Task.CompletedTask;
+
+    private Task MeasureAsync(IBenchmarkTarget system, BenchmarkCase row) => record(
+        system.Name, row, () => WorkloadRunner.RunAsync(system, row, WorkloadRunner.WarmUpOf(options.Duration), row.Periods * options.Duration, stopped));
+
+    private Task MeasureAsync(ComparedSystem? rival, BenchmarkCase row)
+    {
+        if (rival is null || !rival.Supports(row))
+            return Task.CompletedTask;
+
+        return record(rival.Name, row, async () =>
         {
-            foreach (CoordinatorBenchmarkTarget build in _baseline.Append(_coordinator))
-                await WorkloadRunner.WarmUpAsync(build, row, share, _stopped);
-        }
-        foreach (ComparedSystem rival in _rivals.Where(rival => rival.NeedsWarmUp))
-        {
-            BenchmarkCase[] rows = [.. WarmUpRows.Where(rival.Supports)];
-            foreach (BenchmarkCase row in rows)
-                await rival.MeasureAsync(row, _options.WarmUp / rows.Length, _stopped);
-        }
-    }
-
-    public Task<BenchmarkCaseResult> MeasureAsync(BenchmarkCase row) =>
-        MeasureAsync(row, _options.Rounds, WorkloadRunner.WarmUpOf(_options.Duration), _options.Duration);
-
-    /// <summary>
-    /// Measures the cores that each kind of server process uses without load. An idle system takes that CPU time from
-    /// the system that is being measured.
-    /// </summary>
-    public async Task<(string System, string Processes, double Cores)[]> MeasureIdleAsync()
-    {
-        _progress.Begin("measuring the idle systems");
-        // Let the snapshots, vacuums and JIT compilation of the last row finish.
-        await Task.Delay(IdlePeriod, _stopped);
-        IBenchmarkTarget[] systems = [_coordinator, _etcd, .. _baseline];
-        (string System, MeasuredProcessSet Set, TimeSpan Before)[] sets =
-            [.. systems.SelectMany(system => system.FindProcesses().Select(set => (system.Name, set, set.ProcessorTime)))];
-        long startedAt = Stopwatch.GetTimestamp();
-        await Task.Delay(IdlePeriod, _stopped);
-        return [.. sets.Select(one => (one.System, one.Set.Name, (one.Set.ProcessorTime - one.Before) / Stopwatch.GetElapsedTime(startedAt)))];
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        await new ParallelDisposal([.. _clients, .. _rivals]).DisposeAsync();
-        if (_baselineSilos is not null)
-            await _baselineSilos.DisposeAsync();
-    }
-
-    private CoordinatorBenchmarkTarget Connect(SiloCluster silos, string name, string[] endpoints)
-    {
-        CoordinatorClientOptions options = new() { Endpoints = [.. Enumerable.Reverse(endpoints)], RequestTimeout = CoordinatorBenchmarkTarget.WaitTimeout };
-        CoordinatorClient[] clients = [.. Enumerable.Range(0, BenchmarkCase.MaxConnections).Select(_ => new CoordinatorClient(options))];
-        _clients.AddRange(clients);
-        return new CoordinatorBenchmarkTarget(silos, name) { SharedClients = clients };
-    }
-
-    private async Task<BenchmarkCaseResult> MeasureAsync(BenchmarkCase row, int rounds, TimeSpan warmUp, TimeSpan duration)
-    {
-        (string Name, Func<Task<BenchmarkTargetResult>> MeasureAsync)[] systems =
-        [
-            (_coordinator.Name, () => WorkloadRunner.RunAsync(_coordinator, row, warmUp, duration, _stopped)),
-            (_etcd.Name, () => WorkloadRunner.RunAsync(_etcd, row, warmUp, duration, _stopped)),
-            .. _baseline.Select(
-                build => (build.Name, (Func<Task<BenchmarkTargetResult>>)(() => WorkloadRunner.RunAsync(build, row, warmUp, duration, _stopped)))),
-            .. _rivals.Where(rival => rival.Supports(row)).Select(rival => (rival.Name, (Func<Task<BenchmarkTargetResult>>)(() => MeasureRivalAsync(rival)))),
-        ];
-        int measured = 0;
-        List<BenchmarkTargetResult>[] figures = await AlternatingRounds.MeasureAsync(systems, rounds, async (system, round) =>
-        {
-            _progress.Begin($"{row.Name}, {row.Workers} workers, round {round + 1} of {rounds}");
-            BenchmarkTargetResult result = await system.MeasureAsync();
-            if (++measured % systems.Length == 0)
-                _progress.End();
-            return result;
+            await rival.MeasureAsync(row, WorkloadRunner.WarmUpOf(options.Duration), stopped);
+            return await rival.MeasureAsync(row, row.Periods * options.Duration, stopped);
         });
-        return BenchmarkCaseResult.OfContenders(row, _coordinator.Name, [.. figures[0].Zip(figures[1])]) with
-        {
-            Rivals = systems.Length == 2 ? null
-                : Enumerable.Range(2, systems.Length - 2).ToDictionary(i => systems[i].Name, i => ComparedSystemResult.Of([.. figures[0].Zip(figures[i])])),
-        };
-
-        async Task<BenchmarkTargetResult> MeasureRivalAsync(ComparedSystem rival)
-        {
-            if (warmUp > TimeSpan.Zero)
-                await rival.MeasureAsync(row, warmUp, _stopped);
-            return await rival.MeasureAsync(row, duration, _stopped);
-        }
     }
 }

@@ -22,6 +22,7 @@ internal static class JsonReportFormatter
             result.Etcd,
             result.Postgres,
             result.Ratio,
+            result.Ratios,
             result.Rivals,
         }),
         Options);

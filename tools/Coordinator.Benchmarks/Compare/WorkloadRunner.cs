@@ -46,6 +46,8 @@ internal static class WorkloadRunner
     public static async Task<BenchmarkTargetResult> ObserveAsync(
         Func<MeasuredProcessSet[]> processes, Func<Task<MeasurementSample>> measure, CancellationToken cancellationToken)
     {
+        Dictionary<int, TimeSpan> allBefore = ProcessUsageReader.OfAll();
+        long startedAt = Stopwatch.GetTimestamp();
         MeasuredProcessSet[] before = processes();
         TimeSpan[] timesBefore = [.. before.Select(group => group.ProcessorTime)];
         using var measured = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -59,6 +61,11 @@ internal static class WorkloadRunner
         {
             await measured.CancelAsync();
         }
+
+        MeasuredProcessSet[] after = processes();
+        HashSet<int> own = [.. before.Concat(after).SelectMany(group => group.Trees).SelectMany(pids => pids)];
+        double otherSeconds = ProcessUsageReader.OfAll().Where(process => !own.Contains(process.Key))
+            .Sum(process => Math.Max(0, (process.Value - allBefore.GetValueOrDefault(process.Key)).TotalSeconds));
         return new BenchmarkTargetResult
         {
             OpsPerSecond = sample.Completed / sample.Seconds,
@@ -66,7 +73,8 @@ internal static class WorkloadRunner
             P99Ms = sample.P99Ms,
             P999Ms = sample.P999Ms,
             Failed = sample.Failed,
-            ProcessorSeconds = processes().Select((group, i) => (group.Name, Seconds: (group.ProcessorTime - timesBefore[i]).TotalSeconds))
+            OtherCores = otherSeconds / Stopwatch.GetElapsedTime(startedAt).TotalSeconds,
+            ProcessorSeconds = after.Select((group, i) => (group.Name, Seconds: (group.ProcessorTime - timesBefore[i]).TotalSeconds))
                 .ToDictionary(one => one.Name, one => one.Seconds * OperationsOfProcessorTime / sample.Completed),
             PeakMebibytes = await peak / (double)(1 << 20),
         };

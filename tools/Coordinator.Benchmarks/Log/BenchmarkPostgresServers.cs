@@ -15,6 +15,8 @@ internal sealed class BenchmarkPostgresServers : IAsyncDisposable
     private readonly List<(PrivatePostgres Server, string Folder)> _servers = [];
     private string[] _connectionStrings = [];
 
+    public PostgresServer[] Servers => [.. _servers.SelectMany(one => PostgresServer.FindAll(one.Folder))];
+
     public static async Task<BenchmarkPostgresServers> StartAsync(int count, CancellationToken cancellationToken)
     {
         BenchmarkPostgresServers started = new();

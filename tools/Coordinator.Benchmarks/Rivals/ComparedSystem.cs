@@ -1,5 +1,4 @@
 using Coordinator.Benchmarks.Compare;
-using Coordinator.Benchmarks.Etcd;
 
 namespace Coordinator.Benchmarks.Rivals;
 
@@ -11,11 +10,6 @@ internal abstract class ComparedSystem : IAsyncDisposable
 {
     public abstract string Name { get; }
 
-    /// <summary>
-    /// Whether the system runs on a JIT compiler, and therefore needs the same warm-up as Coordinator.
-    /// </summary>
-    public abstract bool NeedsWarmUp { get; }
-
     /// <summary>The folder for the files of the servers and the driver.</summary>
     protected string Folder { get; } = Directory.CreateTempSubdirectory("coordinator-benchmark-rival-").FullName;
 
@@ -26,9 +20,9 @@ internal abstract class ComparedSystem : IAsyncDisposable
     /// <summary>Returns the reason why the rival cannot run on this machine, or an empty string if it can.</summary>
     public static string Problem(string name) => name == ComparedSystemNames.EtcdGo ? EtcdGoClientSystem.Problem() : ZooKeeperSystem.Problem();
 
-    public static async Task<ComparedSystem> StartAsync(string name, EtcdCluster etcd, CancellationToken cancellationToken)
+    /// <summary>Starts a new rival, and disposes it if the start fails.</summary>
+    public static async Task<ComparedSystem> StartAsync(ComparedSystem rival, CancellationToken cancellationToken)
     {
-        ComparedSystem rival = name == ComparedSystemNames.EtcdGo ? new EtcdGoClientSystem(etcd) : new ZooKeeperSystem();
         try
         {
             rival.Driver = await rival.StartDriverAsync(cancellationToken);

@@ -11,8 +11,6 @@ internal sealed class EtcdGoClientSystem(EtcdCluster etcd) : ComparedSystem
 
     public override string Name => ComparedSystemNames.EtcdGo;
 
-    public override bool NeedsWarmUp => false;
-
     public static string Problem() => MachineDescription.Has("go") && Directory.Exists($"{Libraries}/src/go.etcd.io/etcd/clientv3")
         ? ""
         : $"{ComparedSystemNames.EtcdGo} requires the Debian packages golang-go and golang-etcd-server-dev.";

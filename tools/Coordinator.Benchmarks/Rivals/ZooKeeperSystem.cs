@@ -18,8 +18,6 @@ internal sealed class ZooKeeperSystem : ComparedSystem
 
     public override string Name => ComparedSystemNames.ZooKeeper;
 
-    public override bool NeedsWarmUp => true;
-
     public static string Problem() => MachineDescription.Has("javac") && Libraries.All(File.Exists)
         ? ""
         : $"{ComparedSystemNames.ZooKeeper} requires the Debian packages default-jdk-headless, zookeeper and libcurator-recipes-java.";

@@ -70,6 +70,10 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         return batch;
     }
 
+    /// <summary>Prepares a batch whose text does not vary, if the connection's session can keep the plan.</summary>
+    public static Task PrepareIfDirectAsync(NpgsqlBatch batch, CancellationToken cancellationToken = default) =>
+        batch.Connection!.IsDirect() || OriginOf(batch.Connection!) is { KeepsPlans: true } ? batch.PrepareAsync(cancellationToken) : Task.CompletedTask;
+
     /// <summary>Returns the start time of the server that a connection first reached, or 0 if it is unknown.</summary>
     public static long ServerStartOf(NpgsqlConnection connection) => OriginOf(connection)?.ServerStart ?? 0;
 
@@ -279,7 +283,7 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
             return;
         }
         NpgsqlSocketAccessor.LimitRetransmissions(connection);
-        Record(connection, host, PostgresServerState.Read(connection, PostgresSessionConfigurator.BasicSetup(connection)));
+        Record(connection, host, PostgresServerState.Read(connection, PostgresSessionConfigurator.BasicSetup(connection, _profile)));
     }
 
     private async Task InitializeAsync(NpgsqlConnection connection, string? host)
@@ -287,7 +291,7 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         NpgsqlSocketAccessor.LimitRetransmissions(connection);
         Record(connection, host, await (_profile.IsDurable
             ? PostgresSessionConfigurator.InitializeAsync(connection)
-            : PostgresServerState.ReadAsync(connection, PostgresSessionConfigurator.BasicSetup(connection))));
+            : PostgresServerState.ReadAsync(connection, PostgresSessionConfigurator.BasicSetup(connection, _profile))));
         if (_verify is not null)
             await _verify(connection);
     }
@@ -300,12 +304,12 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
             throw new NpgsqlException($"{host} no longer accepts writes. {server.WriteBlocker}.");
         // Otherwise, abandoned statements that wait for a lock would accumulate on the server.
         _needsCancelRequests = !_profile.IsDurable && !_profile.IsSingleUse && !server.DetectsDisconnect;
-        Origin origin = new(Route.Observe(server), server.StartedAt, server.IsReadOnly, server.IsReadCommitted);
+        Origin origin = new(Route.Observe(server), server.StartedAt, server.IsReadOnly, server.IsReadCommitted, server.IsDirect && _profile.KeepsPlans);
         Origins.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), origin);
         ConnectionPoolerErrorClassifier.Record(_connectionString, !server.IsDirect);
     }
 
-    private sealed record Origin(int Generation, long ServerStart, bool IsReadOnly, bool IsReadCommitted);
+    private sealed record Origin(int Generation, long ServerStart, bool IsReadOnly, bool IsReadCommitted, bool KeepsPlans);
 
     private sealed record Pool(string? Host, string? User, NpgsqlDataSource Source);
 }

@@ -29,7 +29,7 @@ internal sealed class PooledCommand(ConnectionSource source, string sql) : IAsyn
     /// Like <see cref="ExecuteReaderAsync"/>, but a direct connection keeps the statement's plan for later commands.
     /// The statement's text must not vary.
     /// </summary>
-    public Task<NpgsqlDataReader> ExecutePreparedReaderAsync() => ReadAsync(prepares: true, CancellationToken.None);
+    public Task<NpgsqlDataReader> ExecutePreparedReaderAsync(CancellationToken cancellationToken = default) => ReadAsync(prepares: true, cancellationToken);
 
     public async ValueTask DisposeAsync()
     {
@@ -41,9 +41,15 @@ internal sealed class PooledCommand(ConnectionSource source, string sql) : IAsyn
     {
         _reading = await source.OpenConnectionAsync(cancellationToken);
         _batch = ConnectionSource.CreateBatch(_reading, _command);
-        if (prepares && _reading.IsDirect())
-            await _batch.PrepareAsync(cancellationToken);
-        return await source.ObserveAsync(_batch.ExecuteReaderAsync(System.Data.CommandBehavior.CloseConnection, cancellationToken));
+        return await source.ObserveAsync(ExecuteAsync(_batch));
+
+        // Observe the preparation too, because a standby can already reject it.
+        async Task<NpgsqlDataReader> ExecuteAsync(NpgsqlBatch batch)
+        {
+            if (prepares)
+                await ConnectionSource.PrepareIfDirectAsync(batch, cancellationToken);
+            return await batch.ExecuteReaderAsync(System.Data.CommandBehavior.CloseConnection, cancellationToken);
+        }
     }
 
     private async Task<T> RunAsync<T>(Func<NpgsqlBatch, Task<T>> execute, CancellationToken cancellationToken)

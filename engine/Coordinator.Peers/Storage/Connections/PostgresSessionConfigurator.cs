@@ -50,7 +50,8 @@ internal static class PostgresSessionConfigurator
     }
 
     /// <summary>Returns the statement that initializes a connection that keeps the database's commit mode.</summary>
-    public static string BasicSetup(NpgsqlConnection connection) => IfDirect(connection, $"BEGIN SET {DetectDisconnect} END;");
+    public static string BasicSetup(NpgsqlConnection connection, ConnectionProfile profile) =>
+        IfDirect(connection, $"{(profile.KeepsPlans ? PlannerSettings("SESSION") : "")} BEGIN SET {DetectDisconnect} END;");
 
     /// <summary>Initializes a new physical connection for durable writes.</summary>
     public static async Task<PostgresServerState> InitializeAsync(NpgsqlConnection connection)
@@ -125,17 +126,10 @@ internal static class PostgresSessionConfigurator
         END $$
         """));
 
-    // The planner settings make the statements use the primary keys, even if the statistics of a new or emptied table
-    // suggest otherwise. A bitmap scan would visit every old version of a row. Not every PostgreSQL version has
-    // transaction_timeout, and not every operating system supports client_connection_check_interval. Do not add
-    // default_transaction_read_only, because operators use it to freeze a database that is being replaced.
-    private static string Settings(string scope) =>
+    // These settings make the statements use the primary keys, even if the statistics of a new or emptied table suggest
+    // otherwise. A bitmap scan would visit every old version of a row.
+    private static string PlannerSettings(string scope) =>
         $"""
-        SET {scope} synchronous_commit = on;
-        SET {scope} statement_timeout = 0;
-        SET {scope} lock_timeout = 0;
-        SET {scope} idle_in_transaction_session_timeout = '5s';
-        SET {scope} client_min_messages = warning;
         SET {scope} plan_cache_mode = force_generic_plan;
         SET {scope} enable_seqscan = off;
         SET {scope} enable_bitmapscan = off;
@@ -143,6 +137,19 @@ internal static class PostgresSessionConfigurator
         SET {scope} enable_mergejoin = off;
         SET {scope} enable_tidscan = on;
         SET {scope} jit = off;
+        """;
+
+    // Not every PostgreSQL version has transaction_timeout, and not every operating system supports
+    // client_connection_check_interval. Do not add default_transaction_read_only, because operators use it to freeze a
+    // database that is being replaced.
+    private static string Settings(string scope) =>
+        $"""
+        SET {scope} synchronous_commit = on;
+        SET {scope} statement_timeout = 0;
+        SET {scope} lock_timeout = 0;
+        SET {scope} idle_in_transaction_session_timeout = '5s';
+        SET {scope} client_min_messages = warning;
+        {PlannerSettings(scope)}
         IF current_setting('transaction_timeout', true) IS NOT NULL THEN SET {scope} transaction_timeout = 0; END IF;
         BEGIN SET {scope} {DetectDisconnect} END;
         """;

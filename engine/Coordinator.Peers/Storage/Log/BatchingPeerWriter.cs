@@ -279,11 +279,11 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the extra time for the size of the writes. A follower that is catching up writes a lot at once,
-    /// and would otherwise retry the same timed-out write forever.
+    /// Returns the extra time for the data that the writes add and delete. A follower that is catching up writes a lot
+    /// at once, and would otherwise retry the same timed-out write forever.
     /// </summary>
     private static TimeSpan AllowanceFor(IReadOnlyList<PeerWrite> writes) => DatabaseConnectionPool.TimeFor(
-        writes.Sum(write => WriteBatch.BytesOf(write) + (write.ReplaceLog ? MaxReplacedBytes : 0)));
+        writes.Sum(write => WriteBatch.BytesOf(write) + write.CompactedBytes + (write.ReplaceLog ? MaxReplacedBytes : 0)));
 
     // An ERROR aborts the statement and its implicit transaction. FATAL and PANIC end the session, possibly in the
     // middle of the commit (57P01, 57P02), and 40003 explicitly means that the outcome is unknown.

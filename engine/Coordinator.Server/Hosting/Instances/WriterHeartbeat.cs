@@ -37,7 +37,7 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansRaftGroupList gr
             startedAt = Stopwatch.GetTimestamp();
             try
             {
-                if (Leader is { } leader && leader.Database.RunBetweenWrites(connection => Write(connection, leader)))
+                if (Leader is { } leader && leader.Database.RunBetweenWrites(connection => Write(connection, _key, leader.Peer.Value, leader.Status.Epoch)))
                     Volatile.Write(ref _writtenAt, Stopwatch.GetTimestamp());
             }
             catch (Exception e)
@@ -47,10 +47,19 @@ internal sealed class WriterHeartbeat(TimeSpan interval, OrleansRaftGroupList gr
         }
     }
 
-    private bool Write(NpgsqlConnection connection, PeerLoop leader)
+    /// <summary>Writes the heartbeat on the calling thread.</summary>
+    /// <returns>Whether the peer has the given epoch, and the heartbeat was therefore written.</returns>
+    internal static bool Write(NpgsqlConnection connection, string key, long peer, long epoch)
     {
         using NpgsqlBatch write = connection.CreateWrite(InstanceKeyTable.WriteWriterHeartbeatSql);
-        write.Add(_key).Add(leader.Peer.Value).Add(leader.Status.Epoch);
-        return write.CountBlocking() > 0;
+        write.Add(key).Add(peer).Add(epoch);
+        if (connection.IsDirect())
+            write.Prepare();
+
+        using NpgsqlDataReader row = write.ExecuteBlocking();
+        bool isWritten = row.Read();
+        // Wait for the commit, which can fail after the last row.
+        row.NextResult();
+        return isWritten;
     }
 }

@@ -21,48 +21,42 @@ internal static class InstanceKeyTable
     public const string ReadHashesSql = $"SELECT upper(encode(hash, 'hex')) FROM {Table}";
 
     /// <summary>The writer's heartbeat of the <c>member</c> row <c>m</c>, or null if it has none.</summary>
-    public const string WriterHeartbeatSql =
-        $"(SELECT seen_at FROM {Table} WHERE hash = convert_to(concat_ws(' ', 'primary', m.address, m.port, m.generation), 'UTF8'))";
+    public static readonly string WriterHeartbeatSql =
+        LatestSql("seen_at", "convert_to(concat_ws(' ', 'primary', m.address, m.port, m.generation), 'UTF8')");
 
     /// <summary>
-    /// Writes the writer's heartbeat and the server's identity if peer <c>$2</c> has epoch <c>$3</c>. The key is
-    /// <c>$1</c>. The commit does not wait for the disk, so that it does not delay the next write.
+    /// Writes the writer's heartbeat and the server's identity, and returns a row, if peer <c>$2</c> has epoch
+    /// <c>$3</c>. The key is <c>$1</c>. The commit does not wait for the disk, so that it does not delay the next write.
     /// </summary>
     public static readonly string WriteWriterHeartbeatSql =
         $"""
-        INSERT INTO {Table} AS k (hash, seen_at)
-        SELECT beat.* FROM (VALUES (convert_to($1, 'UTF8'), now()), ('server', {ServerSql})) AS beat
-        WHERE $3 = ({PeerRowLookup.Sql("p.epoch", "0", "$2")})
-          AND set_config('synchronous_commit', 'off', true) = 'off'
-        ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at WHERE k.seen_at <> excluded.seen_at
+        WITH beat AS (
+            SELECT * FROM (VALUES (convert_to($1, 'UTF8'), now()), ('server', {ServerSql})) AS beat (hash, seen_at)
+            WHERE $3 = ({PeerRowLookup.Sql("p.epoch", "0", "$2")})
+              AND set_config('synchronous_commit', 'off', true) = 'off'
+              AND (hash <> 'server' OR seen_at IS DISTINCT FROM {LatestSql("seen_at", "'server'")})),
+        {UpsertSql("TABLE beat")}
+        SELECT true FROM beat LIMIT 1
         """;
 
     /// <summary>Whether PostgreSQL was restarted or replaced since the last heartbeat of a writer.</summary>
     public const string IsOtherServerSql = $"EXISTS (SELECT FROM {Table} WHERE hash = 'server' AND seen_at <> {ServerSql})";
 
     /// <summary>
-    /// Writes the deadline by which a starting instance of an earlier version judges a silo, if the query <c>alive</c>
-    /// has a row. The key is <c>$5</c>.
+    /// The <c>WITH</c> queries that write the deadline by which a starting instance of an earlier version judges a
+    /// silo, if the query <c>alive</c> has a row. The key is <c>$5</c>.
     /// </summary>
-    public const string WriteDeadlineSql =
-        $"""
-        INSERT INTO {Table} (hash, seen_at) SELECT $5, now() + interval '6.5 seconds' FROM alive
-        ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at
-        """;
+    public static readonly string WriteDeadlineSql = UpsertSql("SELECT $5, now() + interval '6.5 seconds' FROM alive");
 
     /// <summary>The heartbeat of the primary instance while instances communicate through the database.</summary>
-    public const string PrimaryHeartbeatSql = $"coalesce((SELECT seen_at FROM {Table} WHERE hash = 'primary'), 'epoch')";
+    public static readonly string PrimaryHeartbeatSql = $"coalesce({LatestSql("seen_at", "'primary'")}, 'epoch')";
 
     /// <summary>
-    /// Writes that heartbeat if the instance with address <c>$1</c> is the primary. Another instance writes a row of
-    /// its own if <c>$2</c> is true.
+    /// The <c>WITH</c> queries that write that heartbeat if the instance with address <c>$1</c> is the primary. Another
+    /// instance writes a row of its own if <c>$2</c> is true.
     /// </summary>
-    public const string WritePrimaryHeartbeatSql =
-        $"""
-        INSERT INTO {Table} (hash)
-        SELECT CASE WHEN address = $1 THEN 'primary' ELSE uuid_send($1) END FROM coordinator_orleans.instance_keeper WHERE address = $1 OR $2
-        ON CONFLICT (hash) DO UPDATE SET seen_at = now()
-        """;
+    public static readonly string WritePrimaryHeartbeatSql = UpsertSql(
+        "SELECT CASE WHEN address = $1 THEN 'primary' ELSE uuid_send($1) END, now() FROM coordinator_orleans.instance_keeper WHERE address = $1 OR $2");
 
     /// <summary>
     /// Inserts a row with the random key <c>$1</c>. The transaction then has to wait for the disk and the standbys.
@@ -155,4 +149,16 @@ internal static class InstanceKeyTable
             hashes.Add(rows.GetString(0));
         return hashes;
     }
+
+    private static string LatestSql(string column, string hash) => $"(SELECT {column} FROM ({LatestRowLookup.One(Table, "true", "hash", hash)}) AS latest)";
+
+    /// <summary>Returns the <c>WITH</c> queries that store the keys and times that a query selects.</summary>
+    private static string UpsertSql(string rows) =>
+        $"""
+        wanted AS MATERIALIZED (SELECT given.*, {LatestSql("place", "given.hash")} AS place FROM ({rows}) AS given (hash, seen_at)),
+        renewed AS (UPDATE {Table} k SET seen_at = wanted.seen_at FROM wanted WHERE k.ctid = wanted.place RETURNING k.hash),
+        inserted AS (
+            INSERT INTO {Table} (hash, seen_at) SELECT hash, seen_at FROM wanted WHERE hash NOT IN (TABLE renewed)
+            ON CONFLICT (hash) DO UPDATE SET seen_at = excluded.seen_at)
+        """;
 }

@@ -15,7 +15,7 @@ internal static class HostRecordTable
 {
     public const string Table = $"{DurabilityMarkerSchema.Schema}.grain_state";
 
-    private const string IsRecord = "service = 'coordinator.host'";
+    private const string IsRecord = "service = 'coordinator.host' AND grain_type = '' AND key0 = 0 AND key1 = 0";
 
     /// <param name="previous">The previous reading, whose timeline still applies if the server is the same.</param>
     /// <exception cref="DatabaseRefusedException">The server is read-only, so its records can be outdated.</exception>
@@ -39,20 +39,25 @@ internal static class HostRecordTable
         // A record that its host has renewed since the reading has another version, and stays unchanged.
         await using NpgsqlBatch write = connection.CreateWrite(
             $"""
-            WITH own AS (
+            WITH own AS (SELECT WHERE {PostgresSessionConfigurator.ServerStart} = $1),
+            by_place AS (
+                UPDATE {Table} SET version = $3, payload = convert_to($4, 'UTF8') FROM own
+                WHERE ctid = (SELECT place FROM ({LatestRowLookup.One(Table, IsRecord, "key_text", "$2")}) AS latest) RETURNING true),
+            by_key AS (
                 INSERT INTO {Table} (service, grain_type, key0, key1, key_text, version, payload)
-                SELECT 'coordinator.host', '', 0, 0, $2, $3, convert_to($4, 'UTF8') WHERE {PostgresSessionConfigurator.ServerStart} = $1
+                SELECT 'coordinator.host', '', 0, 0, $2, $3, convert_to($4, 'UTF8') FROM own WHERE NOT EXISTS (TABLE by_place)
                 ON CONFLICT (service, grain_type, key0, key1, key_text) DO UPDATE SET version = excluded.version, payload = excluded.payload
                 RETURNING true),
+            written AS (TABLE by_place UNION ALL TABLE by_key),
             others AS (
                 SELECT stored.ctid AS location, changed.payload
                 FROM {Table} stored JOIN unnest($5, $6, $7) AS changed (key_text, version, payload) USING (key_text, version)
-                WHERE {IsRecord} AND EXISTS (SELECT FROM own) FOR UPDATE OF stored SKIP LOCKED),
+                WHERE {IsRecord} AND cardinality($5) > 0 AND EXISTS (TABLE written) FOR UPDATE OF stored SKIP LOCKED),
             overdue AS (
                 UPDATE {Table} stored SET payload = convert_to(others.payload, 'UTF8')
                 FROM others WHERE stored.ctid = others.location AND others.payload <> ''),
             obsolete AS (DELETE FROM {Table} stored USING others WHERE stored.ctid = others.location AND others.payload = '')
-            SELECT EXISTS (SELECT FROM own)
+            SELECT EXISTS (TABLE written)
             """);
         (HostRecord Record, string Payload)[] others =
         [
@@ -72,7 +77,7 @@ internal static class HostRecordTable
             $"""
             SELECT current_setting('transaction_read_only')::boolean, {PostgresSessionConfigurator.ServerStart},
                 (extract(epoch FROM now()) * 1000)::bigint, key_text, version, payload
-            FROM (SELECT) AS one LEFT JOIN {Table} ON {IsRecord}
+            FROM (SELECT) AS one LEFT JOIN ({LatestRowLookup.All(Table, IsRecord, "key_text")}) AS listed ON true
             """,
             connection);
         await using NpgsqlDataReader row = await read.ExecuteReaderAsync();

@@ -22,7 +22,7 @@ internal static class DurabilityMarkerSchema
             verdict           text NOT NULL DEFAULT '',
             verdict_checksum  integer NOT NULL,
             PRIMARY KEY (group_id, peer_id, storage_id)
-        ) WITH (fillfactor = 50);
+        );
         """;
 
     private const long AdvisoryLock = 0x436f_6f72_644f_726c;
@@ -36,6 +36,7 @@ internal static class DurabilityMarkerSchema
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
         await EnterSchemaAsync(connection, CancellationToken.None);
         await ExecuteAsync(connection, MarkerTable, CancellationToken.None);
+        await ExecuteAsync(connection, PeriodicRowStorageOptions.ApplySql, CancellationToken.None);
         await transaction.CommitAsync();
         return true;
     }

@@ -20,10 +20,15 @@ internal static class DurabilityMarkerStatements
 {
     private const string Table = $"{DurabilityMarkerSchema.Schema}.peer_witness";
 
+    private const string MarkColumns = "group_id, peer_id, storage_id, epoch, write_seq, system_id, timeline, lsn, checksum, verdict_checksum";
+
     /// <summary>The upper half of an origin (see <see cref="DatabaseCopyDetector"/>).</summary>
     private const string DatabaseOid = "(SELECT oid::bigint << 32 FROM pg_database WHERE datname = current_database())";
 
     private const string HasOtherOrigin = $"w.system_id <> ({DatabaseOid} | w.xmin::text::bigint)";
+
+    /// <summary>Selects the marker whose key is in the row <c>v</c>.</summary>
+    private static readonly string Marker = LatestRowLookup.One(Table, "group_id = v.group_id AND peer_id = v.peer_id", "storage_id", "v.storage_id");
 
     /// <summary>
     /// Reads a durability marker, or returns <see langword="null"/> if the table has no row for the marker.
@@ -66,6 +71,8 @@ internal static class DurabilityMarkerStatements
         if (judged.Length > 0)
             batch.BatchCommands.Add(Verdicts(judged));
         batch.BatchCommands.Add(Held(rows));
+        await ConnectionSource.PrepareIfDirectAsync(batch);
+
         var held = new StorageMark[rows.Count];
         await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
         for (int i = 0; await reader.ReadAsync(); i++)
@@ -111,8 +118,8 @@ internal static class DurabilityMarkerStatements
         var command = new NpgsqlBatchCommand(
             $"""
             INSERT INTO {Table} AS w (group_id, peer_id, storage_id, epoch, write_seq, system_id, timeline, lsn, checksum, verdict_checksum)
-            SELECT group_id, -peer_id, storage_id, m.epoch, 0, {DatabaseOid} | (txid_current() & 4294967295), $4, $5, 0, 0
-            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) AS v (group_id, peer_id, storage_id) JOIN {Table} m USING (group_id, peer_id, storage_id)
+            SELECT v.group_id, -v.peer_id, v.storage_id, m.epoch, 0, {DatabaseOid} | (txid_current() & 4294967295), $4, $5, 0, 0
+            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) AS v (group_id, peer_id, storage_id), LATERAL ({Marker}) AS m
             ON CONFLICT (group_id, peer_id, storage_id) DO UPDATE SET
                 system_id = excluded.system_id, epoch = excluded.epoch, timeline = excluded.timeline, lsn = excluded.lsn
             WHERE {HasOtherOrigin} OR (w.epoch, w.timeline, w.lsn) <> (excluded.epoch, excluded.timeline, excluded.lsn)
@@ -121,17 +128,26 @@ internal static class DurabilityMarkerStatements
         return command;
     }
 
-    // Write in key order, so that two silos that write the same rows cannot deadlock.
+    // Write in key order, so that two silos that write the same rows cannot deadlock. To keep that order, the rows are
+    // updated by place only if all of them exist and move forward.
     private static NpgsqlBatchCommand Marks(IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows)
     {
         var command = new NpgsqlBatchCommand(
             $"""
-            INSERT INTO {Table} AS w (
-                group_id, peer_id, storage_id, epoch, write_seq, system_id, timeline, lsn, checksum, verdict_checksum)
-            SELECT * FROM unnest(
-                $1::int[], $2::bigint[], $3::uuid[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bigint[], $8::bigint[],
-                $9::int[], $10::int[])
-            ORDER BY 1, 2, 3
+            WITH wanted AS MATERIALIZED (
+                SELECT v.*, (SELECT place FROM ({Marker}) AS w WHERE w.epoch <= v.epoch AND w.write_seq <= v.write_seq) AS place
+                FROM unnest(
+                    $1::int[], $2::bigint[], $3::uuid[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bigint[], $8::bigint[], $9::int[], $10::int[])
+                    WITH ORDINALITY AS v ({MarkColumns}, ordinal)
+                ORDER BY 1, 2, 3),
+            by_place AS (
+                UPDATE {Table} w SET
+                    epoch = v.epoch, write_seq = v.write_seq, system_id = v.system_id, timeline = v.timeline, lsn = v.lsn, checksum = v.checksum
+                FROM wanted v
+                WHERE w.ctid = v.place AND w.epoch <= v.epoch AND w.write_seq <= v.write_seq AND NOT EXISTS (SELECT FROM wanted WHERE place IS NULL)
+                RETURNING v.ordinal)
+            INSERT INTO {Table} AS w ({MarkColumns})
+            SELECT {MarkColumns} FROM wanted WHERE ordinal NOT IN (TABLE by_place) ORDER BY 1, 2, 3
             ON CONFLICT (group_id, peer_id, storage_id) DO UPDATE SET
                 epoch = excluded.epoch, write_seq = excluded.write_seq, system_id = excluded.system_id,
                 timeline = excluded.timeline, lsn = excluded.lsn, checksum = excluded.checksum
@@ -170,8 +186,8 @@ internal static class DurabilityMarkerStatements
         var command = new NpgsqlBatchCommand(
             $"""
             SELECT w.epoch, w.write_seq
-            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) WITH ORDINALITY AS v (group_id, peer_id, storage_id, ordinal)
-            JOIN {Table} w USING (group_id, peer_id, storage_id)
+            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) WITH ORDINALITY AS v (group_id, peer_id, storage_id, ordinal),
+                LATERAL ({Marker}) AS w
             ORDER BY v.ordinal
             """);
         AddKeys(command, rows);

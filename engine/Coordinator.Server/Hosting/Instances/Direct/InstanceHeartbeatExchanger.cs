@@ -25,30 +25,33 @@ internal sealed class InstanceHeartbeatExchanger(
     : IHeartbeatStore
 {
     /// <summary>Changes with either heartbeat of the <c>member</c> row <c>m</c>, even if a clock is set back.</summary>
-    private const string HeartbeatSql =
-        $"((extract(epoch FROM m.alive_at) + coalesce(extract(epoch FROM {InstanceKeyTable.WriterHeartbeatSql}), 0)) * 1000)::bigint";
+    private const string HeartbeatSql = "((extract(epoch FROM m.alive_at) + coalesce(extract(epoch FROM m.written_at), 0)) * 1000)::bigint";
 
-    private const string ExchangeSql =
+    private const string RenewSql = "UPDATE coordinator_orleans.member SET alive_at = CASE WHEN $6 THEN alive_at ELSE now() END";
+
+    internal static readonly string ExchangeSql =
         $"""
-        WITH alive AS (
-            UPDATE coordinator_orleans.member SET alive_at = CASE WHEN $6 THEN alive_at ELSE now() END
-            WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING status),
-        deadline AS ({InstanceKeyTable.WriteDeadlineSql})
+        WITH by_place AS ({RenewSql} WHERE ctid = {MemberRowLookup.PlaceOf("$1", "$2", "$3", "$4")} RETURNING status),
+        by_key AS ({RenewSql} WHERE NOT EXISTS (TABLE by_place) AND deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING status),
+        alive AS (TABLE by_place UNION ALL TABLE by_key),
+        {InstanceKeyTable.WriteDeadlineSql},
+        others AS MATERIALIZED (
+            SELECT m.*, {InstanceKeyTable.WriterHeartbeatSql} AS written_at FROM ({MemberRowLookup.All("$1")}) AS m
+            WHERE m.status <> 6 AND (m.address, m.port, m.generation) <> ($2, $3, $4))
         SELECT (SELECT version FROM coordinator_orleans.membership WHERE deployment = $1), (SELECT status FROM alive),
             EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {CoordctlConnectionAcceptor.IsWaitingSql}, {InstanceKeyTable.IsOtherServerSql},
             (SELECT string_agg(silo, ' ') FROM coordinator_orleans.activation WHERE cluster = $1 AND grain LIKE '{PeerStorageLocations.GrainTypeName}/%'),
-            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, {InstanceKeyTable.WriterHeartbeatSql}),
+            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, m.written_at),
             {InstanceKeyTable.IsYieldRequestedSql}
-        FROM (SELECT) AS one
-        LEFT JOIN coordinator_orleans.member m ON m.deployment = $1 AND m.status <> 6 AND (m.address, m.port, m.generation) <> ($2, $3, $4)
+        FROM (SELECT) AS one LEFT JOIN others m ON true
         """;
 
-    private const string MarkDeadSql =
+    private static readonly string MarkDeadSql =
         $"""
         WITH next AS (
             UPDATE coordinator_orleans.membership SET version = version + 1
             WHERE deployment = $1 AND version = $5 AND EXISTS (
-                SELECT FROM coordinator_orleans.member m
+                SELECT FROM (SELECT m.*, {InstanceKeyTable.WriterHeartbeatSql} AS written_at FROM coordinator_orleans.member m) AS m
                 WHERE m.deployment = $1 AND (m.address, m.port, m.generation) = ($2, $3, $4) AND {HeartbeatSql} = $6)
             RETURNING 1)
         UPDATE coordinator_orleans.member SET status = 6 FROM next WHERE deployment = $1 AND (address, port, generation) = ($2, $3, $4)
@@ -107,7 +110,7 @@ internal sealed class InstanceHeartbeatExchanger(
         ClusterMembershipSnapshot known = membership.CurrentSnapshot;
         _exchangedAt = Stopwatch.GetTimestamp();
         await using PooledCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey, writer.IsSuspended);
-        await using NpgsqlDataReader row = await exchange.ExecuteReaderAsync(cancellationToken);
+        await using NpgsqlDataReader row = await exchange.ExecutePreparedReaderAsync(cancellationToken);
         await row.ReadAsync(cancellationToken);
         int version = row[0] as int? ?? 0;
         var status = (SiloStatus?)(row[1] as int?);

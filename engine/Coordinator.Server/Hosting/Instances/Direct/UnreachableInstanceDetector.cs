@@ -1,5 +1,6 @@
 using System.Net;
 using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Npgsql;
@@ -47,7 +48,7 @@ internal sealed class UnreachableInstanceDetector(Func<IPEndPoint, CancellationT
                 SELECT FROM coordinator_orleans.activation
                 WHERE grain LIKE '{PeerStorageLocations.GrainTypeName}/%' AND silo = concat(address, ':', port, '@', generation)),
                 {InstanceKeyTable.WriterHeartbeatSql} IS NOT NULL
-            FROM coordinator_orleans.member m, LATERAL (SELECT greatest(alive_at, {InstanceKeyTable.WriterHeartbeatSql})) AS latest (heartbeat)
+            FROM ({MemberRowLookup.AllDeployments}) AS m, LATERAL (SELECT greatest(alive_at, {InstanceKeyTable.WriterHeartbeatSql})) AS latest (heartbeat)
             WHERE status = $1 AND heartbeat > now() - interval '1 minute'
             """,
             connection);

@@ -31,12 +31,13 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
 
     private const string Report = $"pg_notify('{Channel}', '')";
 
-    private const string ReadSql =
+    // OFFSET keeps the planner from repeating the lookup for each use of the heartbeat.
+    private static readonly string ReadSql =
         $"""
         SELECT address, name,
             k.backend = 0 OR EXISTS (SELECT FROM pg_stat_get_activity(k.backend) a WHERE coalesce(a.backend_start = k.began, true)), timeline,
             {CoordctlConnectionAcceptor.IsWaitingSql}, heartbeat, now() - heartbeat, heartbeat < pg_postmaster_start_time()
-        FROM coordinator_orleans.instance_keeper k, (SELECT {InstanceKeyTable.PrimaryHeartbeatSql}) AS beat (heartbeat)
+        FROM coordinator_orleans.instance_keeper k, (SELECT {InstanceKeyTable.PrimaryHeartbeatSql} OFFSET 0) AS beat (heartbeat)
         """;
 
     /// <summary>The primary's heartbeat timeout, or null if it runs an earlier version without heartbeats.</summary>
@@ -79,8 +80,9 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
     public static async Task<PrimaryInstanceRow?> ExchangeAsync(NpgsqlConnection connection, Guid own, bool isLate)
     {
         await using NpgsqlBatch exchange = ConnectionSource.CreateBatch(
-            connection, new NpgsqlBatchCommand($"WITH written AS ({InstanceKeyTable.WritePrimaryHeartbeatSql}) {ReadSql}"));
+            connection, new NpgsqlBatchCommand($"WITH {InstanceKeyTable.WritePrimaryHeartbeatSql} {ReadSql}"));
         exchange.Add(own).Add(isLate);
+        await ConnectionSource.PrepareIfDirectAsync(exchange);
         await using NpgsqlDataReader row = await exchange.ExecuteReaderAsync();
         return await row.ReadAsync() ? Parse(row) : null;
     }
