@@ -1,5 +1,4 @@
 using Coordinator.Client.Orleans;
-using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;

@@ -35,9 +35,10 @@ public sealed class CompactionTests
         compacted,
         Compact(new ReplicaOptions { TailEntries = 80, CompactRowsPerWrite = rows, CompactBytesPerWrite = bytes * EntryBytes }));
 
+    // The size of the first loaded entry is unknown.
     [Fact]
     public void A_write_states_the_size_of_the_entries_that_it_removes() => Assert.Equal(
-        [4L * EntryBytes, 4L * EntryBytes, 2L * EntryBytes],
+        [3L * EntryBytes, 4L * EntryBytes, 2L * EntryBytes],
         CompactingWrites(new ReplicaOptions { TailEntries = 80, CompactBytesPerWrite = 3 * EntryBytes }).Select(write => write.CompactedBytes));
 
     /// <summary>

@@ -262,7 +262,9 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
         while (through < last && bytesAfterFirst + SizeAt(mirror, through + 1) <= maxBytes)
             bytesAfterFirst += SizeAt(mirror, ++through);
 
-        return (through, SizeAt(mirror, first) + bytesAfterFirst);
+        // The in-memory log lacks the first entry that was loaded.
+        long firstBytes = first >= mirror.FirstIndex ? SizeAt(mirror, first) : 0;
+        return (through, firstBytes + bytesAfterFirst);
     }
 
     /// <summary>Returns the commit index to write, which never exceeds the last stored index (safety rule 8).</summary>

@@ -26,7 +26,7 @@ internal static class InstanceKeyTable
 
     /// <summary>
     /// Writes the writer's heartbeat and the server's identity, and returns a row, if peer <c>$2</c> has epoch
-    /// <c>$3</c>. The key is <c>$1</c>. The commit does not wait for the disk, so that it does not delay the next write.
+    /// <c>$3</c>. The key is <c>$1</c>. The commit does not wait for the disk, which would delay the next write.
     /// </summary>
     public static readonly string WriteWriterHeartbeatSql =
         $"""
