@@ -95,7 +95,7 @@ internal static class ReleasedPeriodicWork
             OldTransactionBenchmark.ManyMarkers => (connection, _) => WriteMarkersAsync(connection, OldTransactionBenchmark.ManyGroups),
             _ => null,
         };
-        ConnectionProfile profile = current.Profile with { KeepsPlans = false };
+        ConnectionProfile profile = current.Profile with { UsesPlannerSettings = false };
         return run is null ? null : current with { RunAsync = run, Profile = profile, Setup = $"{StorageOptions}; {current.Setup}" };
     }
 

@@ -16,10 +16,10 @@ internal sealed record ConnectionProfile
     public static readonly ConnectionProfile Messages = Storage with { PoolSize = 0 };
 
     /// <summary>The Orleans providers, which would otherwise open a connection for each concurrent query.</summary>
-    public static readonly ConnectionProfile Tables = new() { PoolSize = 4, KeepsConfiguredPool = true };
+    public static readonly ConnectionProfile Tables = new() { PoolSize = 4, KeepsConfiguredPool = true, UsesPlannerSettings = true };
 
     /// <summary>An instance's heartbeats and other short commands, which take turns on one connection.</summary>
-    public static readonly ConnectionProfile Heartbeats = new() { PoolSize = 1, CommandSeconds = 10, KeepsPlans = true };
+    public static readonly ConnectionProfile Heartbeats = new() { PoolSize = 1, CommandSeconds = 10, UsesPlannerSettings = true };
 
     /// <summary>One of several membership databases. Commands fail quickly, because a majority is enough.</summary>
     public static readonly ConnectionProfile Quorum = new() { PoolSize = 4, ConnectSeconds = 3, CommandSeconds = 3, IsDurable = true };
@@ -43,8 +43,8 @@ internal sealed record ConnectionProfile
     /// <summary>Whether sessions get the settings of safety rule 7. Others keep the database's commit mode.</summary>
     public bool IsDurable { get; init; }
 
-    /// <summary>Whether direct sessions get the planner settings for prepared statements, as durable ones do.</summary>
-    public bool KeepsPlans { get; init; }
+    /// <summary>Whether statements get the planner settings of durable sessions, which keep them on the keys.</summary>
+    public bool UsesPlannerSettings { get; init; }
 
     /// <summary>Whether a list of hosts can lead to a host that accepts no writes.</summary>
     public bool AcceptsAnyHost { get; init; }

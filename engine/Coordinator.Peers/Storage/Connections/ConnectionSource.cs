@@ -59,12 +59,14 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         SqlState: PostgresErrorCodes.TooManyConnections or PostgresErrorCodes.InvalidPassword or PostgresErrorCodes.InvalidAuthorizationSpecification,
     };
 
-    /// <summary>Creates a batch that runs at READ COMMITTED, also on a pooler's session with another default.</summary>
+    /// <summary>Creates a batch with READ COMMITTED and the planner settings, also behind a pooler.</summary>
     public static NpgsqlBatch CreateBatch(NpgsqlConnection connection, params ReadOnlySpan<NpgsqlBatchCommand> commands)
     {
         NpgsqlBatch batch = new(connection);
         if (OriginOf(connection) is { IsReadCommitted: false })
             batch.BatchCommands.Add(new NpgsqlBatchCommand(PostgresSessionConfigurator.ReadCommitted));
+        if (OriginOf(connection) is { UsesPlannerSettings: true, IsDirect: false })
+            batch.BatchCommands.Add(new NpgsqlBatchCommand(PostgresSessionConfigurator.LocalPlannerSetup));
         foreach (NpgsqlBatchCommand command in commands)
             batch.BatchCommands.Add(command);
         return batch;
@@ -72,7 +74,7 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
 
     /// <summary>Prepares a batch whose text does not vary, if the connection's session can keep the plan.</summary>
     public static Task PrepareIfDirectAsync(NpgsqlBatch batch, CancellationToken cancellationToken = default) =>
-        batch.Connection!.IsDirect() || OriginOf(batch.Connection!) is { KeepsPlans: true } ? batch.PrepareAsync(cancellationToken) : Task.CompletedTask;
+        OriginOf(batch.Connection!) is { UsesPlannerSettings: true, IsDirect: true } ? batch.PrepareAsync(cancellationToken) : Task.CompletedTask;
 
     /// <summary>Returns the start time of the server that a connection first reached, or 0 if it is unknown.</summary>
     public static long ServerStartOf(NpgsqlConnection connection) => OriginOf(connection)?.ServerStart ?? 0;
@@ -304,12 +306,13 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
             throw new NpgsqlException($"{host} no longer accepts writes. {server.WriteBlocker}.");
         // Otherwise, abandoned statements that wait for a lock would accumulate on the server.
         _needsCancelRequests = !_profile.IsDurable && !_profile.IsSingleUse && !server.DetectsDisconnect;
-        Origin origin = new(Route.Observe(server), server.StartedAt, server.IsReadOnly, server.IsReadCommitted, server.IsDirect && _profile.KeepsPlans);
+        bool usesPlannerSettings = _profile.IsDurable || _profile.UsesPlannerSettings;
+        Origin origin = new(Route.Observe(server), server.StartedAt, server.IsReadOnly, server.IsReadCommitted, server.IsDirect, usesPlannerSettings);
         Origins.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), origin);
         ConnectionPoolerErrorClassifier.Record(_connectionString, !server.IsDirect);
     }
 
-    private sealed record Origin(int Generation, long ServerStart, bool IsReadOnly, bool IsReadCommitted, bool KeepsPlans);
+    private sealed record Origin(int Generation, long ServerStart, bool IsReadOnly, bool IsReadCommitted, bool IsDirect, bool UsesPlannerSettings);
 
     private sealed record Pool(string? Host, string? User, NpgsqlDataSource Source);
 }

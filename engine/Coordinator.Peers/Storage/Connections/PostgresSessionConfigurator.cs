@@ -36,6 +36,9 @@ internal static class PostgresSessionConfigurator
         IF current_setting('idle_session_timeout', true) IS NOT NULL THEN SET idle_session_timeout = 0; END IF;
         """;
 
+    /// <summary>Applies the planner settings to one transaction on a pooler's session.</summary>
+    public static readonly string LocalPlannerSetup = $"DO $$ BEGIN {PlannerSettings("LOCAL")} END $$";
+
     private static readonly Session Direct = new(Setup: null);
     private static readonly Session Uninitialized = new($"DO $$ BEGIN {Settings("LOCAL")} END $$");
 
@@ -51,7 +54,7 @@ internal static class PostgresSessionConfigurator
 
     /// <summary>Returns the statement that initializes a connection that keeps the database's commit mode.</summary>
     public static string BasicSetup(NpgsqlConnection connection, ConnectionProfile profile) =>
-        IfDirect(connection, $"{(profile.KeepsPlans ? PlannerSettings("SESSION") : "")} BEGIN SET {DetectDisconnect} END;");
+        IfDirect(connection, $"{(profile.UsesPlannerSettings ? PlannerSettings("SESSION") : "")} BEGIN SET {DetectDisconnect} END;");
 
     /// <summary>Initializes a new physical connection for durable writes.</summary>
     public static async Task<PostgresServerState> InitializeAsync(NpgsqlConnection connection)

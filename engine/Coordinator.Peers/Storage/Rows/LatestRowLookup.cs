@@ -6,6 +6,7 @@ namespace Coordinator.Peers.Storage;
 /// visits all of them, whereas a backward index scan usually finds the current version first. The order affects only
 /// the cost, never the result. Each row also has the column <c>place</c>, which is its <c>ctid</c>. An update by place
 /// can miss a row that another transaction has just changed, so the caller must then update the row by its key.
+/// The queries need the planner settings of <see cref="PostgresSessionConfigurator"/>, which rule out bitmap scans.
 /// </remarks>
 internal static class LatestRowLookup
 {

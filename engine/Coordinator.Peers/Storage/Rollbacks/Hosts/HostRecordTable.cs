@@ -73,13 +73,12 @@ internal static class HostRecordTable
 
     private static async Task<HostReading> ReadRecordsAsync(NpgsqlConnection connection)
     {
-        await using NpgsqlCommand read = new(
+        await using NpgsqlBatch read = ConnectionSource.CreateBatch(connection, new NpgsqlBatchCommand(
             $"""
             SELECT current_setting('transaction_read_only')::boolean, {PostgresSessionConfigurator.ServerStart},
                 (extract(epoch FROM now()) * 1000)::bigint, key_text, version, payload
             FROM (SELECT) AS one LEFT JOIN ({LatestRowLookup.All(Table, IsRecord, "key_text")}) AS listed ON true
-            """,
-            connection);
+            """));
         await using NpgsqlDataReader row = await read.ExecuteReaderAsync();
         await row.ReadAsync();
         if (row.GetBoolean(0))

@@ -42,7 +42,7 @@ internal sealed class UnreachableInstanceDetector(Func<IPEndPoint, CancellationT
 
     public static async Task<List<InstanceMembershipEntry>> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        await using NpgsqlCommand read = new(
+        await using NpgsqlBatch read = ConnectionSource.CreateBatch(connection, new NpgsqlBatchCommand(
             $"""
             SELECT address, port, generation, heartbeat, EXISTS (
                 SELECT FROM coordinator_orleans.activation
@@ -50,9 +50,8 @@ internal sealed class UnreachableInstanceDetector(Func<IPEndPoint, CancellationT
                 {InstanceKeyTable.WriterHeartbeatSql} IS NOT NULL
             FROM ({MemberRowLookup.AllDeployments}) AS m, LATERAL (SELECT greatest(alive_at, {InstanceKeyTable.WriterHeartbeatSql})) AS latest (heartbeat)
             WHERE status = $1 AND heartbeat > now() - interval '1 minute'
-            """,
-            connection);
-        read.Parameters.Add(new NpgsqlParameter { Value = Active });
+            """));
+        read.Add(Active);
         await using NpgsqlDataReader rows = await read.ExecuteReaderAsync(cancellationToken);
         List<InstanceMembershipEntry> listed = [];
         while (await rows.ReadAsync(cancellationToken))
