@@ -1,5 +1,6 @@
 using System.Net;
 using Coordinator.Grains;
+using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Npgsql;
@@ -41,17 +42,16 @@ internal sealed class UnreachableInstanceDetector(Func<IPEndPoint, CancellationT
 
     public static async Task<List<InstanceMembershipEntry>> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        await using NpgsqlCommand read = new(
+        await using NpgsqlBatch read = ConnectionSource.CreateBatch(connection, new NpgsqlBatchCommand(
             $"""
             SELECT address, port, generation, heartbeat, EXISTS (
                 SELECT FROM coordinator_orleans.activation
                 WHERE grain LIKE '{PeerStorageLocations.GrainTypeName}/%' AND silo = concat(address, ':', port, '@', generation)),
                 {InstanceKeyTable.WriterHeartbeatSql} IS NOT NULL
-            FROM coordinator_orleans.member m, LATERAL (SELECT greatest(alive_at, {InstanceKeyTable.WriterHeartbeatSql})) AS latest (heartbeat)
+            FROM ({MemberRowLookup.AllDeployments}) AS m, LATERAL (SELECT greatest(alive_at, {InstanceKeyTable.WriterHeartbeatSql})) AS latest (heartbeat)
             WHERE status = $1 AND heartbeat > now() - interval '1 minute'
-            """,
-            connection);
-        read.Parameters.Add(new NpgsqlParameter { Value = Active });
+            """));
+        read.Add(Active);
         await using NpgsqlDataReader rows = await read.ExecuteReaderAsync(cancellationToken);
         List<InstanceMembershipEntry> listed = [];
         while (await rows.ReadAsync(cancellationToken))
