@@ -33,6 +33,9 @@ internal static class UserProgram
             case Storage.PausedProcessTests.ProgramName:
                 Storage.PausedProcessTests.RunProgramAsync(address).GetAwaiter().GetResult();
                 return 0;
+            case Testing.UnobservedClusterProgram.Name:
+                Testing.UnobservedClusterProgram.RunAsync(address).GetAwaiter().GetResult();
+                return 0;
             case StarvedPeerProgram.Name:
                 StarvedPeerProgram.Run(address);
                 return 0;

@@ -44,6 +44,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     /// The options, or <see langword="null"/> for three servers and a start time of January 1, 2000.
     /// </param>
     /// <exception cref="ArgumentException">An option is out of range.</exception>
+    /// <exception cref="NotSupportedException">The cluster cannot observe the thread pool of this runtime.</exception>
     public TestCluster(TestClusterOptions? options = null)
     {
         options ??= new TestClusterOptions();
@@ -54,6 +55,7 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
             throw new ArgumentOutOfRangeException(nameof(options), DurationFormat.Of(options.InactivityTimeout),
                 $"{nameof(options.InactivityTimeout)} must be greater than 0 or infinite.");
         }
+        ThreadPoolSelfCheck.Run();
         _activity = TestActivityTracker.Join();
         _time = new SimulatedTimeProvider(options.StartTime, _activity);
         _driver = new SimulatedTimeDriver(_time, _activity, options.InactivityTimeout);

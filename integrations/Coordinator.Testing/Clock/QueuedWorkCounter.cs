@@ -1,13 +1,19 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
+using Stopwatch = System.Diagnostics.Stopwatch;
 
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Counts the work items that one test has queued for other threads, until they start running in the test's execution
-/// context. A pool thread can wait a long time for a CPU after it has dequeued a work item. Without this count,
-/// simulated time would advance before that work item runs. This class is thread-safe.
+/// Counts the work items that one test has queued for other threads, whenever they are outside the test's execution
+/// context. A pool thread can wait a long time for a CPU before it enters that context or after it has left it. Without
+/// this count, simulated time would advance in the meantime. This class is thread-safe.
 /// </summary>
+/// <remarks>
+/// The execution context does not show when a work item ends, because a work item can switch contexts at any time. The
+/// counter therefore renames the thread, and a work item has ended when the pool has restored the name.
+/// <see cref="ThreadPoolSelfCheck"/> verifies that the runtime does so.
+/// </remarks>
 internal sealed class QueuedWorkCounter
 {
     /// <summary>The divisor that is applied to a work item timeout each time that the timeout expires.</summary>
@@ -22,23 +28,16 @@ internal sealed class QueuedWorkCounter
     /// <summary>How often a blocked thread is checked again, because it might only wait briefly for a lock.</summary>
     private const int MaxRechecks = 3;
 
+    /// <summary>How often a running work item is polled without sleeping. Most end within microseconds.</summary>
+    private const int MaxSpins = 40;
+
+    private const string BusyThreadName = "Coordinator test work";
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan RecheckInterval = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan MinTimeout = TimeSpan.FromMilliseconds(1);
     private static readonly ConcurrentDictionary<long, Item> InPool = [];
     private static readonly ConditionalWeakTable<Thread, QueuedWorkCounter> OwnThreads = [];
-
-    /// <summary>
-    /// Detects the end of a work item that runs outside the test's execution context. The thread pool resets the
-    /// thread's context after each work item, which triggers this change handler. The handler is not triggered if the
-    /// work item replaces that context with one that lacks this value.
-    /// </summary>
-    private static readonly AsyncLocal<Item?> Running = new(change =>
-    {
-        if (change is { PreviousValue: not null, CurrentValue: null } && TestActivityTracker.OfCaller is null)
-            Arrived();
-        else if (change is { ThreadContextChanged: true, CurrentValue: not null } && _taken is { } taken)
-            taken.ReportsEnd = true;
-    });
 
     [ThreadStatic]
     private static Item? _taken;
@@ -52,7 +51,8 @@ internal sealed class QueuedWorkCounter
     private TimeSpan _queuedTimeout = TestActivityTracker.WaitTimeout;
     private TimeSpan _takenTimeout = TestActivityTracker.WaitTimeout;
 
-    public QueuedWorkCounter() => ThreadPoolEventListener.Listen();
+    /// <summary>The counter that counts the calling thread's current work item, if any.</summary>
+    public static QueuedWorkCounter? OfWorkItem => _taken?.Owner;
 
     /// <summary>
     /// Whether every work item that the test has queued was tracked until it ended. If so, the thread pool itself does
@@ -64,11 +64,10 @@ internal sealed class QueuedWorkCounter
     /// <summary>Records that a work item was queued to the thread pool. It is called on the queuing thread.</summary>
     public static void Enqueued(long id)
     {
-        QueuedWorkCounter? owner = TestActivityTracker.OfCaller?.Queued ?? _taken?.Owner ?? _borrower;
+        QueuedWorkCounter? owner = TestActivityTracker.OfCaller?.Queued ?? OfWorkItem ?? _borrower;
         if (owner is null && !OwnThreads.TryGetValue(Thread.CurrentThread, out owner))
             return;
         Item item = owner.Add(id);
-        item.ReportsEnd = ExecutionContext.IsFlowSuppressed();
         // If the same work item is already in the queue, count it only once.
         if (!InPool.TryAdd(id, item))
             item.Dispose();
@@ -146,9 +145,8 @@ internal sealed class QueuedWorkCounter
 
     /// <summary>
     /// Blocks until none of the test's queued work items is pending. The wait has timeouts because two kinds of work
-    /// items are never reported as finished. The first kind is a task that a waiting thread runs inline, so that the
-    /// task is never dequeued. The second kind is a work item whose execution context comes from outside the test. The
-    /// timeout for each kind shrinks whenever it expires.
+    /// items might never end. The first kind is never dequeued. The second kind blocks its thread, possibly until
+    /// simulated time advances. The timeout for each kind shrinks whenever it expires.
     /// </summary>
     /// <param name="runningTimeout">The maximum wait for a work item that is known to be running.</param>
     /// <param name="prolonged">Called whenever such a work item prolongs the wait.</param>
@@ -157,19 +155,19 @@ internal sealed class QueuedWorkCounter
         lock (_gate)
         {
             TimeSpan running = TimeSpan.Zero;
-            for (int starved = 0, rechecks = 0; _open.Count > 0;)
+            for (int starved = 0, rechecks = 0; HasPending();)
             {
                 Item[] before = [.. _open];
                 int taken = before.Count(item => item.IsTaken);
                 TimeSpan timeout = taken == 0 ? _queuedTimeout : rechecks == 0 ? _takenTimeout : RecheckInterval;
-                if (Monitor.Wait(_gate, timeout) || !_open.SetEquals(before) || before.Count(item => item.IsTaken) != taken)
+                if (WaitUntilNonePending(timeout) || !_open.SetEquals(before) || before.Count(item => item.IsTaken) != taken)
                 {
                     (running, rechecks) = (TimeSpan.Zero, 0);
                     continue;
                 }
                 running += timeout;
                 bool isRunning = running < runningTimeout && before.Any(item => item.IsRunning);
-                rechecks = isRunning || rechecks == MaxRechecks || !before.Any(item => item is { IsTaken: true, ReportsEnd: true }) ? 0 : rechecks + 1;
+                rechecks = isRunning || rechecks == MaxRechecks || taken == 0 ? 0 : rechecks + 1;
                 if (rechecks > 0)
                     continue;
                 if (isRunning)
@@ -184,9 +182,48 @@ internal sealed class QueuedWorkCounter
 
     private static void Take(Item item)
     {
-        item.Taker = Thread.CurrentThread;
-        Running.Value = item;
+        // Rename the thread first. Otherwise, the work item would appear to have ended.
+        if (Thread.CurrentThread.Name != BusyThreadName)
+            Thread.CurrentThread.Name = BusyThreadName;
         _taken = item;
+
+        lock (item.Owner._gate)
+        {
+            item.Taker = Thread.CurrentThread;
+            Monitor.PulseAll(item.Owner._gate);
+        }
+    }
+
+    private bool HasPending()
+    {
+        _open.RemoveWhere(static item => item.HasEnded);
+        return _open.Count > 0;
+    }
+
+    /// <summary>Polls the work items, because the pool does not report their end. The caller holds the lock.</summary>
+    private bool WaitUntilNonePending(TimeSpan timeout)
+    {
+        long startedAt = Stopwatch.GetTimestamp();
+        SpinWait spinner = default;
+        while (HasPending())
+        {
+            if (Stopwatch.GetElapsedTime(startedAt) >= timeout)
+                return false;
+
+            bool mightEndSoon = spinner.Count < MaxSpins && _open.All(static item => item.IsTaken);
+            if (mightEndSoon)
+                SpinWithoutLock(ref spinner);
+            else if (Monitor.Wait(_gate, PollInterval))
+                spinner.Reset();
+        }
+        return true;
+    }
+
+    private void SpinWithoutLock(ref SpinWait spinner)
+    {
+        Monitor.Exit(_gate);
+        spinner.SpinOnce(sleep1Threshold: -1);
+        Monitor.Enter(_gate);
     }
 
     private void Dedicate(Thread thread)
@@ -218,17 +255,14 @@ internal sealed class QueuedWorkCounter
 
     private sealed class Item(QueuedWorkCounter owner, long id) : IDisposable
     {
-        public volatile Thread? Taker;
-
-        /// <summary>
-        /// Whether the end of the work item is certain to be detected. Otherwise, the state of its thread is no
-        /// evidence, because an idle pool thread also appears to be running.
-        /// </summary>
-        public volatile bool ReportsEnd;
+        /// <summary>The thread that runs the work item. The owner's lock protects this property.</summary>
+        public Thread? Taker { get; set; }
 
         public bool IsTaken => Taker is not null;
 
-        public bool IsRunning => ReportsEnd && Taker is { } thread && TestActivityTracker.IsRunning(thread);
+        public bool HasEnded => Taker is { Name: not BusyThreadName };
+
+        public bool IsRunning => Taker is { } thread && TestActivityTracker.IsRunning(thread);
 
         public QueuedWorkCounter Owner => owner;
 

@@ -242,14 +242,18 @@ internal sealed class TestActivityTracker
 
     private static void FlowChanged(AsyncLocalValueChangedArgs<TestActivityTracker?> change)
     {
-        // A task leaves the test's execution context when its delegate ends, but its thread then still runs the
-        // continuations. Keep counting the thread until they finish.
-        if (change is { ThreadContextChanged: true, CurrentValue: null } && Task.CurrentId is not null && Thread.CurrentThread.IsThreadPoolThread)
-            change.PreviousValue?.Queued.CountRest();
         if (change.PreviousValue is { } left && left == _excluded)
+        {
             _excluded = null;
+        }
         else
+        {
+            // A work item can run or queue continuations after it has left the test's execution context.
+            if (change.CurrentValue is null && Thread.CurrentThread.IsThreadPoolThread)
+                change.PreviousValue?.Queued.CountRest();
             change.PreviousValue?.End(Thread.CurrentThread);
+        }
+
         if (change.CurrentValue is not { } entered)
             return;
         entered.Begin(Thread.CurrentThread);
