@@ -2,6 +2,8 @@
 
 # The seconds that all repeated availability tests of a run share. No attempt starts after they are used up.
 allowance=600
+# The arguments of `dotnet test` that name the tests. A shard with its own build replaces them.
+tested=(Coordinator.sln)
 passed=0 skipped=0 failed= reports= repeats=
 
 # Runs tests and writes the result files to the directory $1. Failed tests are evaluated later from those files, so only
@@ -9,7 +11,7 @@ passed=0 skipped=0 failed= reports= repeats=
 attempt() {
   local folder=$1
   shift
-  dotnet test Coordinator.sln --logger trx --results-directory "$folder" --blame-hang-timeout 15m --blame-hang-dump-type none "$@" </dev/null ||
+  dotnet test "${tested[@]}" --logger trx --results-directory "$folder" --blame-hang-timeout 15m --blame-hang-dump-type none "$@" </dev/null ||
     { [ -n "$(tests_that Failed "$folder"/*.trx)" ] && ! grep -qs 'run was aborted' "$folder"/*.trx; }
 }
 

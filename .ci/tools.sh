@@ -1,4 +1,4 @@
-# Functions that install the programs that .ci/run needs on a clean machine.
+# Functions that install the programs and packages that .ci/run needs on a clean machine.
 
 have_postgres() {
   command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null
@@ -42,4 +42,17 @@ install_tools() {
     echo "This clone lacks the first release's commit. Skipping the tests that upgrade from it." >&2
   fi
   return "$code"
+}
+
+# Prints the newest version of the package $1 that matches the pattern $2 and restores. The MSBuild property $3 receives
+# the version, and `dotnet restore` receives the remaining arguments.
+newest_restorable() {
+  local version
+  # A tilde sorts a preview before its release.
+  for version in $(dotnet package search "$1" --exact-match --prerelease --format json |
+    sed -n 's/.*"version": "\(.*\)".*/\1/p' | grep "$2" | tr - '~' | sort -Vru | tr '~' - | head -20); do
+    dotnet restore "${@:4}" "-p:$3=$version" >&2 && echo "$version" && return
+  done
+  echo "No version of $1 that matches '$2' could be restored." >&2
+  return 1
 }
