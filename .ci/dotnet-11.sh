@@ -29,7 +29,7 @@ prepare_dotnet_11() {
 }
 
 # Assembles an installation from the runtime packs of version $1, which the project in the other arguments has restored.
-# The tests use the installed SDK, which therefore also runs on that runtime.
+# The installation links to the installed SDK, which keeps running on its own runtime.
 install_runtime() {
   local root=$dotnet11/root installed packages platform framework pack
   installed=$(dirname "$(readlink -f "$(command -v dotnet)")")
@@ -47,7 +47,8 @@ install_runtime() {
 
 # Runs a command so that the tests and all their child processes use that installation, and record what they load.
 on_dotnet_11() {
-  local tested=("$dotnet11/build/bin/Coordinator.Tests/debug/Coordinator.Tests.dll" --settings Coordinator.Tests/tests.runsettings)
+  local tested=("$dotnet11/build/bin/Coordinator.Tests/debug/Coordinator.Tests.dll" --settings "$dotnet11/tests.runsettings")
+  sed "s|<RunConfiguration>|&<DotNetHostPath>$dotnet11/root/dotnet</DotNetHostPath>|" Coordinator.Tests/tests.runsettings >"$dotnet11/tests.runsettings"
   PATH=$dotnet11/root:$PATH DOTNET_ROOT=$dotnet11/root DOTNET_ROLL_FORWARD=Major COORDINATOR_NPGSQL=$npgsql \
     DOTNET_STARTUP_HOOKS=$dotnet11/build/bin/VersionRecorder/debug/VersionRecorder.dll COORDINATOR_LOADED_VERSIONS=$dotnet11/loaded "$@"
 }
@@ -55,8 +56,8 @@ on_dotnet_11() {
 # Prints what the processes loaded, and fails unless they loaded the selected versions. The test process is testhost, and
 # application instances run as Coordinator.Tests. The server and coordctl keep the packages that they ship with.
 check_loaded_versions() {
-  local loaded program code=0
-  loaded=$(find "$dotnet11/loaded" -type f -exec cat {} + | sort)
+  local loaded program code=0 sdk='^(dotnet|vstest.console|datacollector) '
+  loaded=$(find "$dotnet11/loaded" -type f -exec cat {} + | grep -vE "$sdk" | sort)
   printf 'Loaded versions (processes, program, assembly, version):\n%s\n' "$(uniq -c <<<"$loaded")"
 
   for program in '[^ ]*' testhost Coordinator.Tests Coordinator.Silo coordctl; do

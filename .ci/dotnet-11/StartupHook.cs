@@ -26,7 +26,7 @@ internal static class StartupHook
         if (Array.IndexOf(Recorded, name) < 0)
             return;
 
-        string? version = assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+', ' ')[0].TrimEnd('.');
+        string? version = assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+', '-', ' ')[0].TrimEnd('.');
         string line = $"{Assembly.GetEntryAssembly()?.GetName().Name} {name} {version}\n";
         lock (Gate)
             File.AppendAllText(file, line);

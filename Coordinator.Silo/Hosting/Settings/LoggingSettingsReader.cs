@@ -24,9 +24,10 @@ internal static class LoggingSettingsReader
         Dictionary<string, string?> read = new(StringComparer.OrdinalIgnoreCase);
         foreach ((string path, string? value) in configuration.GetSection(SectionName).AsEnumerable())
         {
-            if (value is null)
+            // An empty value means the default, but version 11 of the console logger would bind it to its options.
+            if (value is null || SettingValueNormalizer.Clean(value) is not { Length: > 0 } text)
                 continue;
-            string text = SettingValueNormalizer.Clean(value);
+
             string[] parts = path.Split(':');
             int at = Array.FindIndex(parts, part => part.Equals(Levels, StringComparison.OrdinalIgnoreCase));
             if (at < 0)
@@ -37,13 +38,13 @@ internal static class LoggingSettingsReader
             {
                 read[at == parts.Length - 1 ? $"{path}:Default" : path] = level;
             }
-            else if (text.Length > 0)
+            else
             {
                 settings?.AddProblem(
                     $"{path} is \"{text}\": expected one of {string.Join(", ", Enum.GetNames<LogLevel>())}, or a common alias.");
             }
         }
-        if (read.GetValueOrDefault($"{SectionName}:{Formatter}") is { Length: > 0 } name && !Formatters.Contains(name, StringComparer.OrdinalIgnoreCase))
+        if (read.GetValueOrDefault($"{SectionName}:{Formatter}") is { } name && !Formatters.Contains(name, StringComparer.OrdinalIgnoreCase))
         {
             settings?.AddUnused($"{SectionName}:{Formatter} is \"{name}\": expected one of {string.Join(", ", Formatters)}");
             read.Remove($"{SectionName}:{Formatter}");
