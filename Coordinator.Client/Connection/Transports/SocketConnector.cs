@@ -151,7 +151,9 @@ internal sealed class SocketConnector(
         }
         catch (AuthenticationException e) when (DescribeTrust(security) is { } trusted)
         {
-            throw new AuthenticationException($"{e.Message.TrimEnd('.')}. {trusted}", e);
+            // .NET 11 wraps the exception of the validation callback in another one without the reason.
+            AuthenticationException cause = e.InnerException as AuthenticationException ?? e;
+            throw new AuthenticationException($"{cause.Message.TrimEnd('.')}. {trusted}", cause);
         }
     }
 

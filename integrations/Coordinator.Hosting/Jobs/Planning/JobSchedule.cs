@@ -45,6 +45,8 @@ internal sealed class JobSchedule
     /// </summary>
     public string? Warning { get; private init; }
 
+    private bool IsCronInterval { get; init; }
+
     /// <summary>Parses a schedule.</summary>
     /// <param name="timeZone">The time zone, or an empty string if the user specified none, which means UTC.</param>
     /// <param name="job">
@@ -120,10 +122,12 @@ internal sealed class JobSchedule
     /// </summary>
     private DateTimeOffset? Next(CronExpression cron, DateTimeOffset after)
     {
-        DateTimeOffset? next = cron.GetNextOccurrence(after, _zone);
-        for (DateTimeOffset from = after; next <= after; next = cron.GetNextOccurrence(from, _zone))
+        DateTimeOffset? next = Find(after);
+        for (DateTimeOffset from = after; next <= after; next = Find(from))
             from = from.AddMinutes(1);
         return next;
+
+        DateTimeOffset? Find(DateTimeOffset time) => NegativeDaylightSaving.GetNextOccurrence(cron, IsCronInterval, time, _zone);
     }
 
     private DateTimeOffset Multiple(TimeSpan interval, DateTimeOffset time, int more)
@@ -195,6 +199,7 @@ internal sealed class JobSchedule
         {
             Description = $"{ScheduleDescriber.DescribeCron(fields, isEitherDay)} ({(isUtc ? "UTC" : zoneName)})",
             Warning = ScheduleDescriber.WarnOfCron(fields, isDayAmbiguous && !isEitherDay),
+            IsCronInterval = NegativeDaylightSaving.IsInterval(fields),
         };
     }
 

@@ -12,7 +12,8 @@ internal static partial class ScheduleDescriber
     /// <summary>Converts a time of day such as <c>02:00</c> to a cron expression.</summary>
     /// <returns><see langword="null"/> if the text is not a time of day with hours and minutes.</returns>
     public static string? AsDailyCron(string text) =>
-        TimeOnly.TryParseExact(text, "H:mm", CultureInfo.InvariantCulture, DateTimeStyles.None, out TimeOnly time) ? CronOf(time.ToTimeSpan()) : null;
+        // On .NET 11, TimeOnly would read the interval 24:00 as midnight.
+        TimeSpan.TryParseExact(text, @"h\:mm", CultureInfo.InvariantCulture, out TimeSpan time) ? CronOf(time) : null;
 
     public static string DescribeInterval(TimeSpan interval) =>
         $"every {Format(interval)}, counted from {(Divides(interval, Day) ? "midnight" : "1970-01-01 00:00")} UTC";
