@@ -59,6 +59,12 @@ internal static class ServerCertificateValidator
     }
 
     /// <summary>
+    /// Returns the exception that a validation callback threw, or otherwise <paramref name="failure"/>. .NET 11 wraps
+    /// that exception in another one, whose message lacks the reason.
+    /// </summary>
+    public static Exception Unwrap(Exception failure) => failure is AuthenticationException { InnerException: AuthenticationException cause } ? cause : failure;
+
+    /// <summary>
     /// Parses a SHA-256 fingerprint, with or without the separators that browsers and OpenSSL display. Returns
     /// <see langword="null"/> if the text is invalid.
     /// </summary>

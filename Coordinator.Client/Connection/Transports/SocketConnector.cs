@@ -151,8 +151,7 @@ internal sealed class SocketConnector(
         }
         catch (AuthenticationException e) when (DescribeTrust(security) is { } trusted)
         {
-            // .NET 11 wraps the exception of the validation callback in another one without the reason.
-            AuthenticationException cause = e.InnerException as AuthenticationException ?? e;
+            Exception cause = ServerCertificateValidator.Unwrap(e);
             throw new AuthenticationException($"{cause.Message.TrimEnd('.')}. {trusted}", cause);
         }
     }

@@ -109,7 +109,7 @@ internal sealed class SnapshotDownloader : IDisposable
     // The message of a failed TLS handshake only refers to its inner exception.
     private static string ReasonOf(Exception failure) =>
         failure is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError, InnerException: { } cause }
-            ? cause.Message
+            ? ServerCertificateValidator.Unwrap(cause).Message
             : failure.Message;
 
     /// <summary>

@@ -73,7 +73,7 @@ internal sealed class ServerHttpApiClient : ApiClient
                 }
                 catch (HttpRequestException e)
                 {
-                    reason = e.InnerException?.Message ?? e.Message;
+                    reason = ServerCertificateValidator.Unwrap(e.InnerException ?? e).Message;
                     untrusted += e.InnerException is AuthenticationException ? 1 : 0;
                     mayBeDone |= change is { IsSent: true };
                 }
