@@ -151,7 +151,8 @@ internal sealed class SocketConnector(
         }
         catch (AuthenticationException e) when (DescribeTrust(security) is { } trusted)
         {
-            throw new AuthenticationException($"{e.Message.TrimEnd('.')}. {trusted}", e);
+            Exception cause = ServerCertificateValidator.Unwrap(e);
+            throw new AuthenticationException($"{cause.Message.TrimEnd('.')}. {trusted}", cause);
         }
     }
 
