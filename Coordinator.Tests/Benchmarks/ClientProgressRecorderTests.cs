@@ -1,5 +1,5 @@
 using Coordinator.Benchmarks.Matrix;
-using Coordinator.Tests.Linearizability;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Benchmarks;
 
@@ -13,11 +13,11 @@ public sealed class ClientProgressRecorderTests
     [InlineData("--------", 8, 8)]
     public void Gaps_include_the_time_before_the_first_write_and_after_the_last(string writerOfEachSecond, double ofAll, double ofAny)
     {
-        ManualTime time = new();
+        FakeTimeProvider time = new();
         ClientProgressRecorder timeline = new(time);
         foreach (char writer in writerOfEachSecond)
         {
-            time.Advance(1_000_000);
+            time.Advance(TimeSpan.FromSeconds(1));
             timeline.TryRecord(writer, ClientProgressRecorder.LineOf(ClientProbeEventKind.Wrote));
             timeline.TryRecord('a', ClientProgressRecorder.LineOf(ClientProbeEventKind.Read));
         }

@@ -1,10 +1,10 @@
-using System.Collections.Concurrent;
 using Coordinator.Client;
 using Coordinator.InApplication;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 
 namespace Coordinator.Tests.Integrations;
 
@@ -14,6 +14,12 @@ namespace Coordinator.Tests.Integrations;
 public sealed class InApplicationDeploymentTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int Instances = 3;
+    private const int Connected = 4000;
+    private const int SessionOpened = 4010;
+
+    // The event ids of the warnings that a slow test machine can cause: a late heartbeat, a slow database and a slow
+    // start.
+    private static readonly int[] SlowMachineEvents = [3012, 3013, 3112, 4501, 4502];
 
     [Theory]
     [InlineData(InstanceConnections.Direct)]
@@ -21,12 +27,12 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
     [Trait("Category", "Slow")]
     public async Task A_rolling_deployment_logs_no_warning_and_ends_no_session(InstanceConnections connections)
     {
-        using Warnings warnings = new();
+        using FakeLoggerProvider log = new();
         List<(IHost Instance, Worker Worker)> running = [];
         for (int i = 0; i < 2 * Instances; i++)
         {
             HostApplicationBuilder builder = Builder();
-            builder.Logging.AddProvider(warnings);
+            builder.Logging.AddProvider(log);
             // In-process connections are logged only at the debug level.
             builder.Logging.AddFilter("Coordinator.Client", LogLevel.Debug);
             builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
@@ -46,12 +52,24 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
             await worker.DisposeAsync();
             await StopAsync(instance);
         }
-        Assert.Equal(2 * Instances, warnings.Sessions);
+
+        IReadOnlyList<FakeLogRecord> records = log.Collector.GetSnapshot();
+        Assert.Equal(2 * Instances, CountClientEvents(records, SessionOpened));
         // With direct connections, the clients reconnect to follow the primary instance.
         if (connections == InstanceConnections.ThroughDatabase)
-            Assert.Equal(2 * Instances, warnings.Connections);
-        Assert.True(warnings.All.IsEmpty, string.Join('\n', warnings.All));
+            Assert.Equal(2 * Instances, CountClientEvents(records, Connected));
+
+        string[] warnings =
+        [
+            .. from record in records
+               where record.Level > LogLevel.Information && !SlowMachineEvents.Contains(record.Id.Id)
+               select $"{record.Timestamp:HH:mm:ss.fff} {record.Level} {record.Category}[{record.Id.Id}] {record.Message} {record.Exception?.GetType().Name}",
+        ];
+        Assert.True(warnings.Length == 0, string.Join('\n', warnings));
     }
+
+    private static int CountClientEvents(IEnumerable<FakeLogRecord> records, int id) =>
+        records.Count(record => record.Id == id && record.Category == "Coordinator.Client");
 
     /// <summary>Simulates application work under a contended lock.</summary>
     private sealed class Worker : IAsyncDisposable
@@ -74,51 +92,6 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
             {
                 await using LockHandle held = await client.Locks.AcquireAsync("orders", WaitTimeout);
                 await client.Configuration.PutAsync("a", $"{held.FencingToken}");
-            }
-        }
-    }
-
-    private sealed class Warnings : ILoggerProvider
-    {
-        private const int Connected = 4000;
-        private const int SessionOpened = 4010;
-
-        // The event ids of the warnings that a slow test machine can cause: a late heartbeat, a slow database and a
-        // slow start.
-        private static readonly int[] OfSlowMachines = [3012, 3013, 3112, 4501, 4502];
-        private int _connections;
-        private int _sessions;
-
-        public ConcurrentQueue<string> All { get; } = [];
-
-        /// <summary>The number of connections that clients have opened.</summary>
-        public int Connections => _connections;
-
-        public int Sessions => _sessions;
-
-        public ILogger CreateLogger(string categoryName) => new Warner(this, categoryName);
-
-        public void Dispose()
-        {
-        }
-
-        private sealed class Warner(Warnings warnings, string category) : ILogger
-        {
-            public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
-
-            public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Debug;
-
-            public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
-            {
-                if (eventId.Id == Connected && category == "Coordinator.Client")
-                    Interlocked.Increment(ref warnings._connections);
-                if (eventId.Id == SessionOpened && category == "Coordinator.Client")
-                    Interlocked.Increment(ref warnings._sessions);
-                if (logLevel > LogLevel.Information && !OfSlowMachines.Contains(eventId.Id))
-                {
-                    warnings.All.Enqueue(
-                        $"{DateTime.UtcNow:HH:mm:ss.fff} {logLevel} {category}[{eventId.Id}] {formatter(state, exception)} {exception?.GetType().Name}");
-                }
             }
         }
     }

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Coordinator.Client;
 using Coordinator.Grains;
 using Coordinator.InApplication;
@@ -8,6 +7,7 @@ using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 
 namespace Coordinator.Tests.Integrations;
 
@@ -15,6 +15,8 @@ namespace Coordinator.Tests.Integrations;
 [Trait("Category", "Slow")]
 public sealed class InApplicationDrainTests(PostgresServer server) : InApplicationTest(server)
 {
+    private const int StateChanged = 4547;
+
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
@@ -66,16 +68,19 @@ public sealed class InApplicationDrainTests(PostgresServer server) : InApplicati
     public async Task The_last_follower_knows_that_it_has_no_successor_and_does_not_defer()
     {
         IHost primary = await StartAsync(InstanceConnections.ThroughDatabase);
-        using StateRecorder states = new();
-        IHost follower = await StartAsync(InstanceConnections.ThroughDatabase, states);
+        using FakeLoggerProvider log = new();
+        IHost follower = await StartAsync(InstanceConnections.ThroughDatabase, log);
 
         BeginDraining(follower);
         await StopAsync(primary);
         await PutAsync(follower, "after");
 
-        Assert.Contains(InstanceState.TakingOver, states.Entered);
-        Assert.DoesNotContain(InstanceState.Deferring, states.Entered);
+        InstanceState[] entered = [.. log.Collector.GetSnapshot().Where(record => record.Id == StateChanged).Select(EnteredState)];
+        Assert.Contains(InstanceState.TakingOver, entered);
+        Assert.DoesNotContain(InstanceState.Deferring, entered);
     }
+
+    private static InstanceState EnteredState(FakeLogRecord change) => Enum.Parse<InstanceState>(change.GetStructuredStateValue("Current")!);
 
     // With direct connections, the state follows the placement only at the next check.
     private static bool IsPrimary(IHost instance) => instance.GetRunningHost() is OrleansHost host
@@ -91,36 +96,15 @@ public sealed class InApplicationDrainTests(PostgresServer server) : InApplicati
         return primary;
     }
 
-    private async Task<IHost> StartAsync(InstanceConnections connections, StateRecorder? states = null)
+    private async Task<IHost> StartAsync(InstanceConnections connections, FakeLoggerProvider? log = null)
     {
         HostApplicationBuilder builder = Builder();
         builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
         builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
-        if (states is not null)
-            builder.Logging.AddProvider(states).SetMinimumLevel(LogLevel.Debug);
+        if (log is not null)
+            builder.Logging.AddProvider(log).SetMinimumLevel(LogLevel.Debug);
         IHost instance = await StartAsync(builder);
         await PutAsync(instance, "ready");
         return instance;
-    }
-
-    private sealed class StateRecorder : ILoggerProvider, ILogger
-    {
-        public ConcurrentQueue<InstanceState> Entered { get; } = [];
-
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
-        {
-            if (eventId.Id == 4547)
-                Entered.Enqueue(Enum.Parse<InstanceState>(formatter(state, exception).Split(' ')[^1]));
-        }
-
-        public void Dispose()
-        {
-        }
     }
 }

@@ -5,13 +5,13 @@ using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Orleans;
-using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Microsoft.Extensions.Time.Testing;
 using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
@@ -91,14 +91,14 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     [Fact]
     public async Task A_running_instance_is_reported_after_it_has_been_unreachable_for_six_seconds()
     {
-        FrozenTimeProvider time = new();
+        FakeTimeProvider time = new();
         IPEndPoint lives = new(IPAddress.Loopback, 1), ended = new(IPAddress.Loopback, 2), reached = new(IPAddress.Loopback, 3);
         bool isDatabaseAway = false;
         UnreachableInstanceDetector reach = new(
             (place, _) => isDatabaseAway ? Task.FromException<bool>(new NpgsqlException()) : Task.FromResult(place.Equals(reached)), time);
         Task<IPEndPoint?> CallAsync()
         {
-            time.Pass(TimeSpan.FromSeconds(1));
+            time.Advance(TimeSpan.FromSeconds(1));
             DateTime now = time.GetUtcNow().UtcDateTime;
             return reach.CallAsync([new(ended, 1, DateTime.UnixEpoch), new(lives, 1, now), new(reached, 1, now)], CancellationToken.None);
         }

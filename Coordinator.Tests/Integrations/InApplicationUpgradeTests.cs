@@ -6,6 +6,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 
 namespace Coordinator.Tests.Integrations;
 
@@ -17,7 +18,7 @@ public sealed class InApplicationUpgradeTests
     [InlineData(FeatureLevels.Known, 0)]
     public async Task An_unconfirmed_upgrade_is_logged_once(int level, int expected)
     {
-        using EventCounter log = new(4509);
+        using FakeLoggerProvider log = new();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", "Host=127.0.0.1;Database=never_opened")]);
         builder.AddCoordinator("shop");
@@ -31,7 +32,7 @@ public sealed class InApplicationUpgradeTests
         await availability.FollowAsync(stopping, database: null!);
         await availability.FollowAsync(stopping, database: null!);
 
-        Assert.Equal(expected, log.Count);
+        Assert.Equal(expected, log.Collector.GetSnapshot().Count(record => record.Id == 4509));
     }
 
     private sealed class GatewayAtLevel(int level) : GroupGateway
@@ -50,23 +51,5 @@ public sealed class InApplicationUpgradeTests
         protected override string SiloId => "a";
 
         public override ValueTask DisposeAsync() => ValueTask.CompletedTask;
-    }
-
-    private sealed class EventCounter(int id) : ILoggerProvider, ILogger
-    {
-        public int Count { get; private set; }
-
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public void Dispose()
-        {
-        }
-
-        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            Count += eventId.Id == id ? 1 : 0;
     }
 }

@@ -1,10 +1,11 @@
 using Coordinator.Simulation.Linearizability;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Linearizability;
 
 public sealed class ConfigKeySequentialModelTests
 {
-    private readonly OperationRecorder<ConfigOperationInput, ConfigOperationOutput> recorder = new(new ManualTime());
+    private readonly OperationRecorder<ConfigOperationInput, ConfigOperationOutput> recorder = new(new FakeTimeProvider());
 
     private static ConfigOperationInput Get => new ConfigOperationInput.Get("k");
 

@@ -1,4 +1,5 @@
 using Coordinator.Simulation.Linearizability;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Linearizability;
 
@@ -65,7 +66,7 @@ public sealed class HistoryFileTests
             """;
         Assert.Equal(LinearizabilityVerdict.NotLinearizable, HistoryFile.Check(new StringReader(Text)).Verdict);
         Assert.Equal(LinearizabilityVerdict.Undecided, HistoryFile.Check(new StringReader(Text), maxSteps: 1).Verdict);
-        OperationRecorder<ConfigOperationInput, ConfigOperationOutput> config = new(new ManualTime());
+        OperationRecorder<ConfigOperationInput, ConfigOperationOutput> config = new(new FakeTimeProvider());
         config.Return(config.Invoke(1, new ConfigOperationInput.Get("k")), new ConfigOperationOutput.NotFound());
         string dumped = Write(new ConfigKeySequentialModel(), config.History());
         Assert.Equal(LinearizabilityVerdict.Linearizable, HistoryFile.Check(new StringReader(dumped)).Verdict);

@@ -1,10 +1,11 @@
 using Coordinator.Simulation.Linearizability;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Linearizability;
 
 public sealed class LinearizabilityCheckerTests
 {
-    private readonly ManualTime time = new();
+    private readonly FakeTimeProvider time = new();
     private readonly OperationRecorder<RegisterOperationInput, RegisterOperationOutput> recorder;
 
     public LinearizabilityCheckerTests() => recorder = new(time);
@@ -215,7 +216,7 @@ public sealed class LinearizabilityCheckerTests
     private void Run(RegisterOperationInput input, RegisterOperationOutput output)
     {
         int operation = recorder.Invoke(0, input);
-        time.Advance(10);
+        time.Advance(TimeSpan.FromMicroseconds(10));
         recorder.Return(operation, output);
     }
 }

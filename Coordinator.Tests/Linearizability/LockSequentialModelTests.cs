@@ -1,10 +1,11 @@
 using Coordinator.Simulation.Linearizability;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Linearizability;
 
 public sealed class LockSequentialModelTests
 {
-    private readonly OperationRecorder<LockOperationInput, LockOperationOutput> recorder = new(new ManualTime());
+    private readonly OperationRecorder<LockOperationInput, LockOperationOutput> recorder = new(new FakeTimeProvider());
 
     [Fact]
     public void Holders_that_take_turns_with_increasing_tokens_are_linearizable()

@@ -1,4 +1,5 @@
 using Coordinator.Simulation.Linearizability;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Linearizability;
 
@@ -39,7 +40,7 @@ public sealed class OperationRecorderTests
     [Fact]
     public void An_operation_can_be_completed_only_once()
     {
-        OperationRecorder<RegisterOperationInput, RegisterOperationOutput> recorder = new(new ManualTime());
+        OperationRecorder<RegisterOperationInput, RegisterOperationOutput> recorder = new(new FakeTimeProvider());
         int operation = recorder.Invoke(1, new RegisterOperationInput.Read());
         recorder.GiveUp(operation);
         Assert.Throws<InvalidOperationException>(() => recorder.Return(operation, new RegisterOperationOutput.Value(1)));

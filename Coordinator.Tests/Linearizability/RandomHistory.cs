@@ -1,4 +1,5 @@
 using Coordinator.Simulation.Linearizability;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Linearizability;
 
@@ -24,7 +25,7 @@ internal static class RandomHistory
         where TInput : class
         where TOutput : class
     {
-        OperationRecorder<TInput, TOutput> recorder = new(new ManualTime());
+        OperationRecorder<TInput, TOutput> recorder = new(new FakeTimeProvider());
         List<(int Id, TInput Input, TOutput? Output)> running = [];
         List<TInput> late = [];
         int operations = random.Next(MaxOperations + 1);

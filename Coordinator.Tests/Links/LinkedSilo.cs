@@ -3,16 +3,19 @@ using Coordinator.Contracts;
 using Coordinator.Replica;
 using Coordinator.Silo.Links;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 
 namespace Coordinator.Tests.Links;
 
 /// <summary>Runs the links from one silo to the other silos, and records all events that those links report.</summary>
 internal sealed class LinkedSilo : IAsyncDisposable
 {
+    private readonly FakeLogCollector _log = new();
+
     private LinkedSilo(LinkOptions options, Func<LinkHandlers, LinkHandlers> handlers, TimeProvider time)
     {
         Id = options.SiloId;
-        Loggers = LoggerFactory.Create(logging => logging.AddProvider(new Collecting(Log)));
+        Loggers = LoggerFactory.Create(logging => logging.AddProvider(new FakeLoggerProvider(_log)));
         Links = new SiloLinks(options, handlers(new LinkHandlers
         {
             Received = (silo, envelope) =>
@@ -47,7 +50,8 @@ internal sealed class LinkedSilo : IAsyncDisposable
 
     public ConcurrentQueue<(string Silo, LinkRefusal Refusal)> Rejected { get; } = new();
 
-    public ConcurrentQueue<string> Log { get; } = new();
+    public IEnumerable<string> Log =>
+        _log.GetSnapshot().Where(record => record.Id.Id is >= 1200 and < 1300).Select(record => $"{record.Message} {record.Exception}");
 
     private ILoggerFactory Loggers { get; }
 
@@ -73,25 +77,5 @@ internal sealed class LinkedSilo : IAsyncDisposable
     {
         await Links.DisposeAsync();
         Loggers.Dispose();
-    }
-
-    private sealed class Collecting(ConcurrentQueue<string> lines) : ILoggerProvider, ILogger
-    {
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-            Func<TState, Exception?, string> formatter)
-        {
-            if (eventId.Id is >= 1200 and < 1300)
-                lines.Enqueue($"{formatter(state, exception)} {exception}");
-        }
-
-        public void Dispose()
-        {
-        }
     }
 }

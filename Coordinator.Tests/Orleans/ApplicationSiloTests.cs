@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client.Orleans;
 using Coordinator.Contracts.Orleans;
 using Coordinator.Grains;
@@ -9,6 +7,7 @@ using Coordinator.Silo.Http;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using Npgsql;
 using Orleans;
 using Orleans.Hosting;
@@ -21,11 +20,10 @@ namespace Coordinator.Tests.Orleans;
 /// Tests the side effects of hosting Coordinator in an application's Orleans silo, such as log output, database
 /// connections and shutdown behavior.
 /// </summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "The log holds only strings and needs no disposal.")]
 [Trait("Category", "Slow")]
 public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(server)
 {
-    private readonly NotedLog _log = new();
+    private readonly FakeLogCollector _log = new();
     private readonly NotedFailure _failure = new();
     private readonly LateCalls _lateCalls = new();
     private IReadOnlyList<ReadOnlyMemory<byte>> _secretKeys = [];
@@ -92,7 +90,18 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
         await _lateCalls.Begun.Task.WaitAsync(WaitTimeout);
         await StopAsync(Silo);
         Assert.Equal(0, _lateCalls.AfterTheEnd);
-        Assert.True(_log.AboveInfo.IsEmpty, string.Join('\n', _log.AboveInfo));
+        string[] warnings =
+        [
+            .. from record in _log.GetSnapshot()
+               where record.Level > LogLevel.Information && !IsCausedByTestMachine(record)
+               select $"{record.Level} {record.Category}[{record.Id.Id}] {record.Message} {record.Exception?.GetType().Name}",
+        ];
+        Assert.True(warnings.Length == 0, string.Join('\n', warnings));
+
+        // In these categories, Orleans warns about the GC mode and a slow machine. The events report a slow shutdown
+        // stage, a slow call, and a leader that stalled or got no responses.
+        static bool IsCausedByTestMachine(FakeLogRecord record) =>
+            record.Category is "Orleans.Runtime.Silo" or "Orleans.Runtime.Watchdog" or "Polly" || record.Id.Id is 100452 or 101215 or 3010 or 3012;
     }
 
     [Fact]
@@ -112,7 +121,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     protected override void Configure(ISiloBuilder silo)
     {
         silo.Services.Configure<HttpInterfaceOptions>(clients => clients.SecretKeys = _secretKeys);
-        silo.Services.AddLogging(logging => logging.AddProvider(_log));
+        silo.Services.AddLogging(logging => logging.AddProvider(new FakeLoggerProvider(_log)));
         silo.Services.AddSingleton<IOutgoingGrainCallFilter>(services => _lateCalls.Of(services));
         // Restore Orleans' own registration, so that the filter also sees the calls of client connections.
         silo.Services.Add(silo.Services.First(service => service.ServiceType == typeof(IGrainReferenceRuntime)));
@@ -164,36 +173,5 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
 
         public void OnFatalException(object? sender = null, string? context = null, Exception? exception = null) =>
             Reported.TrySetResult();
-    }
-
-    private sealed class NotedLog : ILoggerProvider
-    {
-        private readonly ConcurrentQueue<string> _entries = [];
-
-        public ConcurrentQueue<string> AboveInfo => _entries;
-
-        // Ignore these categories, in which Orleans warns about the GC mode and a slow machine.
-        public ILogger CreateLogger(string categoryName) => new Noting(
-            categoryName, categoryName is "Orleans.Runtime.Silo" or "Orleans.Runtime.Watchdog" or "Polly" ? null : _entries);
-
-        public void Dispose()
-        {
-        }
-
-        private sealed class Noting(string category, ConcurrentQueue<string>? entries) : ILogger
-        {
-            public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
-
-            public bool IsEnabled(LogLevel logLevel) => logLevel > LogLevel.Information;
-
-            public void Log<TState>(
-                LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
-            {
-                // These events only indicate a slow machine: a slow shutdown stage, a slow call, and a leader that
-                // stalled or got no responses.
-                if (IsEnabled(logLevel) && eventId.Id is not (100452 or 101215 or 3010 or 3012))
-                    entries?.Enqueue($"{logLevel} {category}[{eventId.Id}] {formatter(state, exception)} {exception?.GetType().Name}");
-            }
-        }
     }
 }

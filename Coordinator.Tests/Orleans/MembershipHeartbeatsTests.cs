@@ -4,9 +4,9 @@ using System.Reflection;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Peers;
-using Coordinator.Tests.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Time.Testing;
 using Orleans;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -25,7 +25,7 @@ public sealed class MembershipHeartbeatsTests
     private static readonly SiloAddress Other = SiloAddress.New(new IPEndPoint(IPAddress.Loopback, 2), 1);
     private static readonly TimeSpan Sign = TimeSpan.FromSeconds(5);
 
-    private readonly FrozenTimeProvider _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly MembershipHeartbeats _signs;
     private DateTime _stamp;
 
@@ -47,7 +47,7 @@ public sealed class MembershipHeartbeatsTests
         for (int sign = 0; sign < 20; sign++)
         {
             Assert.True(Counts());
-            _time.Pass(Sign);
+            _time.Advance(Sign);
             _stamp += Sign;
         }
     }
@@ -60,7 +60,7 @@ public sealed class MembershipHeartbeatsTests
         _stamp = Now.AddMinutes(minutes);
         TimeSpan counted = TimeSpan.Zero;
         for (; Counts(); counted += Sign)
-            _time.Pass(Sign);
+            _time.Advance(Sign);
         Assert.Equal(TimeSpan.FromSeconds(40), counted);
     }
 
@@ -69,9 +69,9 @@ public sealed class MembershipHeartbeatsTests
     {
         _stamp = Now.AddHours(-3);
         Assert.True(Counts());
-        _time.Pass(2 * Sign);
+        _time.Advance(2 * Sign);
         Assert.True(Counts());
-        _time.Pass(Sign);
+        _time.Advance(Sign);
         Assert.False(Counts());
         Assert.False(_signs.Lives(Other));
         _stamp += Sign;
@@ -83,7 +83,7 @@ public sealed class MembershipHeartbeatsTests
     public void Time_in_which_the_membership_table_was_not_read_does_not_count_as_missed_heartbeats()
     {
         Assert.True(Counts());
-        _time.Pass(TimeSpan.FromHours(1));
+        _time.Advance(TimeSpan.FromHours(1));
         Assert.True(Counts());
     }
 
@@ -94,7 +94,7 @@ public sealed class MembershipHeartbeatsTests
         entry.SuspectTimes = [Tuple.Create(Own, Now.AddHours(1))];
         DateTime first = Now;
         Assert.Equal(first, Take(entry).SuspectTimes![0].Item2);
-        _time.Pass(Sign);
+        _time.Advance(Sign);
         Assert.Equal(first, Take(entry).SuspectTimes![0].Item2);
     }
 

@@ -1,6 +1,7 @@
 using Coordinator.Grains;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Orleans;
 
@@ -9,7 +10,7 @@ public sealed class PeerActivationBackoffTests
     private static readonly PeerKey Key = new(0, new PeerId(2));
     private static readonly TimeSpan Moment = TimeSpan.FromSeconds(1);
 
-    private readonly StoppedTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly PeerActivationBackoff _tombstones;
 
     public PeerActivationBackoffTests() => _tombstones = new PeerActivationBackoff(_time);
@@ -41,16 +42,5 @@ public sealed class PeerActivationBackoffTests
         _tombstones.Start(Key, Moment);
         _tombstones.Start(Key, Moment);
         Assert.Equal(TimeSpan.FromSeconds(10), _tombstones.Start(Key, ran: TimeSpan.FromSeconds(21)));
-    }
-
-    private sealed class StoppedTime : TimeProvider
-    {
-        private long _ticks;
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => _ticks;
-
-        public void Advance(TimeSpan by) => _ticks += by.Ticks;
     }
 }

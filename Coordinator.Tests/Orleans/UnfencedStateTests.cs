@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Coordinator.Client.Orleans;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using Microsoft.Extensions.Options;
 using Orleans;
 using Orleans.Serialization;
@@ -78,7 +78,7 @@ public sealed class UnfencedStateTests
         FencedStateReadabilityCheck.Check(Read(new Pair<string> { Token = Token, Other = "owner" }), Token + OneDay, "grain/a", log);
         FencedStateReadabilityCheck.Check(state, Token + 1000, "grain/a", log);
 
-        Assert.Contains("1790000000000007", Assert.Single(log.Messages), StringComparison.Ordinal);
+        Assert.Contains("1790000000000007", Assert.Single(log.Collector.GetSnapshot()).Message, StringComparison.Ordinal);
 
         IFencedState Read<T>(T unfenced) => serializer.Deserialize<FencedState<T>>(serializer.Serialize(unfenced))!;
     }
@@ -97,7 +97,7 @@ public sealed class UnfencedStateTests
         Check<Ticket<long>>();
         Check<Dictionary<string, long?>>();
 
-        Assert.Empty(log.Messages);
+        Assert.Empty(log.Collector.GetSnapshot());
 
         void Check<T>()
         {
@@ -137,18 +137,6 @@ public sealed class UnfencedStateTests
             "System.Text.Json" => new SystemTextJsonGrainStorageSerializer(Options.Create(text)),
             _ => new JsonGrainStorageSerializer(new OrleansJsonSerializer(Options.Create(json))),
         };
-    }
-
-    private sealed class FakeLogger : ILogger
-    {
-        public List<string> Messages { get; } = [];
-
-        public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            Messages.Add(formatter(state, exception));
     }
 
     [GenerateSerializer]

@@ -1,12 +1,13 @@
 using Coordinator.Peers;
 using Coordinator.Raft;
 using Coordinator.Replica;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Peers;
 
 public sealed class MessageCoalescerTests : IDisposable
 {
-    private readonly HandTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly List<Envelope> _sent = [];
     private readonly MessageCoalescer _messages;
     private long _number;
@@ -74,7 +75,7 @@ public sealed class MessageCoalescerTests : IDisposable
     public void Messages_are_sent_promptly_and_in_order_unless_they_are_superseded() => TestSeeds.Run(1, 40, seed =>
     {
         Random random = new(seed);
-        List<(Envelope Envelope, TimeSpan At)> given = [];
+        List<(Envelope Envelope, long At)> given = [];
         _sent.Clear();
         for (int step = 0; step < 300; step++)
         {
@@ -86,11 +87,12 @@ public sealed class MessageCoalescerTests : IDisposable
                 < 11 => Append(to),
                 _ => Notice(to),
             };
-            given.Add((next, _time.Now));
+            given.Add((next, _time.GetTimestamp()));
             Turn(next);
             _time.Advance(random.Next(100) == 0 ? MessageCoalescer.HoldTime * 2 : MessageCoalescer.HoldTime / 50);
             Assert.All(given.GroupBy(one => one.Envelope.To).Select(all => all.Last()), last =>
-                Assert.True(_time.Now - last.At <= MessageCoalescer.HoldTime * 2 || _sent.Contains(last.Envelope, ReferenceEqualityComparer.Instance)));
+                Assert.True(
+                    _time.GetElapsedTime(last.At) <= MessageCoalescer.HoldTime * 2 || _sent.Contains(last.Envelope, ReferenceEqualityComparer.Instance)));
         }
         _time.Advance(MessageCoalescer.HoldTime * 2);
 
@@ -130,48 +132,4 @@ public sealed class MessageCoalescerTests : IDisposable
     /// <summary>Creates an envelope whose commit index serves as a sequence number.</summary>
     private Envelope Of(MessageType type, long to = 2) =>
         new(0, new PeerId(1), Guid.Empty, 1, new PeerId(to), 1, new PeerReport(1, 0, 0), new Message { Type = type }) { CommitIndex = ++_number };
-
-    /// <summary>A manual time provider with a single timer, which fires once each time it is set.</summary>
-    private sealed class HandTime : TimeProvider, ITimer
-    {
-        private TimerCallback? _callback;
-        private TimeSpan? _dueAt;
-
-        public TimeSpan Now { get; private set; }
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => Now.Ticks;
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            _callback = callback;
-            return this;
-        }
-
-        public void Advance(TimeSpan by)
-        {
-            TimeSpan end = Now + by;
-            while (_dueAt is { } due && due <= end)
-            {
-                (Now, _dueAt) = (due, null);
-                _callback!(null);
-            }
-            Now = end;
-        }
-
-        public bool Change(TimeSpan dueTime, TimeSpan period)
-        {
-            _dueAt = Now + dueTime;
-            return true;
-        }
-
-        public void Dispose() => _dueAt = null;
-
-        public ValueTask DisposeAsync()
-        {
-            Dispose();
-            return ValueTask.CompletedTask;
-        }
-    }
 }

@@ -1,6 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Server.Access;
-using Coordinator.Tests.Client;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Silo;
 
@@ -37,7 +37,7 @@ public sealed class AccessTokenCacheTests
     public async Task Valid_tokens_stay_cached_regardless_of_the_number_of_invalid_tokens()
     {
         await using HttpMemoryGateway group = new() { Querying = query => Task.FromResult(IsOf("crd_good", query) ? Good() : Wrong()) };
-        AccessTokenCache cache = new(group, new FrozenTimeProvider());
+        AccessTokenCache cache = new(group, new FakeTimeProvider());
         await cache.FindAsync("crd_good", "10.0.0.1", CancellationToken.None);
         for (int i = 0; i < 11_000; i++)
             Assert.Equal((null, ErrorCode.Ok), await cache.FindAsync($"crd_{i}", "10.0.0.9", CancellationToken.None));
@@ -66,7 +66,7 @@ public sealed class AccessTokenCacheTests
                 return IsOf("crd_new", query) || IsOf("crd_other", query) ? Good() : Wrong();
             },
         };
-        AccessTokenCache cache = new(group, new FrozenTimeProvider());
+        AccessTokenCache cache = new(group, new FakeTimeProvider());
         Task<(AccessTokenInfo? Token, ErrorCode Error)> FindAsync(string token, string address = "10.0.0.9") =>
             cache.FindAsync(token, address, CancellationToken.None);
         int AskedQuorum() => group.Asked.Count(query => !query.Serializable);
@@ -97,7 +97,7 @@ public sealed class AccessTokenCacheTests
             IsCurrent = false,
             Querying = query => IsOf("crd_good", query) ? Task.FromResult(Good()) : query.Serializable ? Task.FromResult(Wrong()) : _never.Task,
         };
-        AccessTokenCache cache = new(group, new FrozenTimeProvider());
+        AccessTokenCache cache = new(group, new FakeTimeProvider());
         for (int i = 0; i < 200; i++)
             _ = cache.FindAsync($"crd_{i}", "10.0.0.9", CancellationToken.None);
         Assert.Equal("shop", (await cache.FindAsync("crd_good", "10.0.0.9", CancellationToken.None).WaitAsync(WaitTimeout)).Token?.Identity);
@@ -112,14 +112,14 @@ public sealed class AccessTokenCacheTests
             Querying = query => isSlow && !query.Serializable && !IsOf("crd_a", query) ? _never.Task
                 : Task.FromResult(IsOf("crd_a", query) && !hasEnded ? Good() : Wrong()),
         };
-        FrozenTimeProvider time = new();
+        FakeTimeProvider time = new();
         AccessTokenCache cache = new(group, time);
         Assert.Equal("shop", (await cache.FindAsync("crd_a", "10.0.0.9", CancellationToken.None)).Token?.Identity);
         Assert.True(await cache.IsStillValidAsync("crd_a", CancellationToken.None));
         hasEnded = true;
-        time.Pass(AccessTokenCache.FoundFor);
+        time.Advance(AccessTokenCache.FoundFor);
         Assert.Equal((null, ErrorCode.Ok), await cache.FindAsync("crd_a", "10.0.0.9", CancellationToken.None));
-        time.Pass(AccessTokenCache.FoundFor);
+        time.Advance(AccessTokenCache.FoundFor);
         for (int i = 0; i < 200; i++)
         {
             isSlow = i >= TokenLookupThrottle.MaxPerSecond;

@@ -12,9 +12,9 @@ using Coordinator.Installation;
 using Coordinator.Installation.Operator;
 using Coordinator.Peers.Startup;
 using Coordinator.Silo.Hosting;
-using Coordinator.Tests.Client;
 using Coordinator.Tests.Peers;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Silo;
 
@@ -64,7 +64,7 @@ public sealed class CertificateTests : IDisposable
         using SignedCertificate authority = SignedCertificate.Root();
         using SignedCertificate first = authority.Silo(), second = authority.Silo();
         mounted.Renew(("tls.crt", first.Pem), ("tls.key", first.KeyPem));
-        FrozenTimeProvider time = new();
+        FakeTimeProvider time = new();
         ConcurrentDictionary<int, int> events = new();
         using EventLog log = new(events);
         ServerCertificate certificate = new(new CertificateOptions(mounted.PathOf("tls.crt"), mounted.PathOf("tls.key"), null), log, time);
@@ -72,17 +72,17 @@ public sealed class CertificateTests : IDisposable
         // Mount the new certificate with the old key. This simulates Kubernetes swapping the folder after the silo has
         // read only one of the two files.
         mounted.Renew(("tls.crt", second.Pem), ("tls.key", first.KeyPem));
-        time.Pass(TimeSpan.FromSeconds(1));
+        time.Advance(TimeSpan.FromSeconds(1));
         Assert.Equal(first.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
         mounted.Renew(("tls.crt", second.Pem), ("tls.key", second.KeyPem));
-        time.Pass(TimeSpan.FromSeconds(1));
+        time.Advance(TimeSpan.FromSeconds(1));
         Assert.Equal(second.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
         Assert.False(events.ContainsKey(CertificateRejected));
 
         mounted.Renew(("tls.crt", "none"), ("tls.key", second.KeyPem));
         for (int look = 0; look < 3; look++)
         {
-            time.Pass(TimeSpan.FromSeconds(1));
+            time.Advance(TimeSpan.FromSeconds(1));
             Assert.Equal(second.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
         }
         Assert.Equal(1, events[CertificateRejected]);
@@ -93,7 +93,7 @@ public sealed class CertificateTests : IDisposable
             mounted.Renew(("tls.crt", shown), ("tls.key", second.KeyPem));
             for (int look = 0; look < 3; look++)
             {
-                time.Pass(TimeSpan.FromSeconds(1));
+                time.Advance(TimeSpan.FromSeconds(1));
                 Assert.Equal(second.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
             }
         }
