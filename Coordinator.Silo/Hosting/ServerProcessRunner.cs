@@ -177,7 +177,7 @@ internal sealed class ServerProcessRunner : IDisposable
         foreach (string unused in _options.Unused.Concat(_web.Otlp.Unused))
             _logger.SettingNotUsed(unused);
         foreach (string note in _options.Notes)
-            _logger.ToKnow(note);
+            _logger.StartupWarning(note);
         string[] missing =
         [
             .. _options.Certificate is null ? ["without encryption"] : Array.Empty<string>(),

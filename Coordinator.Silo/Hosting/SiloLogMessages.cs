@@ -32,8 +32,8 @@ internal static partial class SiloLogMessages
     [LoggerMessage(1008, LogLevel.Warning, "This setting has no effect: {Setting}")]
     public static partial void SettingNotUsed(this ILogger logger, string setting);
 
-    [LoggerMessage(1009, LogLevel.Warning, "{Note}")]
-    public static partial void ToKnow(this ILogger logger, string note);
+    [LoggerMessage(1009, LogLevel.Warning, "{Note}", EventName = "ToKnow")]
+    public static partial void StartupWarning(this ILogger logger, string note);
 
     [LoggerMessage(1010, LogLevel.Information, "Coordinator is ready at {Url}")]
     public static partial void Ready(this ILogger logger, string url);

@@ -33,14 +33,14 @@ internal static class AutomaticOrleansTlsSetup
         if (!(decision ?? await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken)))
         {
             if (options.OpenPortWarning is { } warning)
-                log.ToKnow(warning);
+                log.StartupWarning(warning);
             return (options, null);
         }
         // Raise the TLS mode to Require, because the modes Accept and Prefer would admit connections without a
         // certificate.
         if (orleans.Tls != OrleansTlsMode.None)
         {
-            log.ToKnow($"This server uses Require instead of {orleans.Tls} for Coordinator:Orleans:Tls, because its cluster admits only "
+            log.StartupWarning($"This server uses Require instead of {orleans.Tls} for Coordinator:Orleans:Tls, because its cluster admits only "
                 + "authenticated connections. Set the option to Require on all servers.");
             return (options with { Orleans = orleans with { Tls = OrleansTlsMode.Require } }, null);
         }

@@ -71,7 +71,7 @@ internal sealed class InstanceLifecycleDriver(bool isResettable, TimeProvider ti
         if (after.State != before.State)
             InstanceLogMessages.StateChanged(_log, before.State, after.State);
         if (after.LoggedProblem is { } problem && problem != before.LoggedProblem)
-            InstanceLogMessages.TakesNoPart(_log, problem);
+            InstanceLogMessages.Unavailable(_log, problem);
         if (after.Problem is null && before.Problem is not null)
             InstanceLogMessages.ServesAgain(_log);
         if (after.OutdatedInstances is { } outdated && outdated != before.OutdatedInstances)

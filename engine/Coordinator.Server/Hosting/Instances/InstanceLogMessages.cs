@@ -45,8 +45,9 @@ internal static partial class InstanceLogMessages
         + "{Advice} See docs/guides/in-application.md")]
     public static partial void DoesNotReach(ILogger log, string own, string address, int port, string advice);
 
-    [LoggerMessage(4501, LogLevel.Warning, "Locks and settings are unavailable in this instance. It keeps trying to join the cluster. Reason: {Why}")]
-    public static partial void TakesNoPart(ILogger log, string why);
+    [LoggerMessage(4501, LogLevel.Warning,
+        "Locks and settings are unavailable in this instance. It keeps trying to join the cluster. Reason: {Why}", EventName = "TakesNoPart")]
+    public static partial void Unavailable(ILogger log, string why);
 
     [LoggerMessage(4540, LogLevel.Debug, "This instance failed to write its heartbeat: {Why}")]
     public static partial void HeartbeatFailed(ILogger log, string why);
