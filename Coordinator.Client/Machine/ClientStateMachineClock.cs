@@ -36,7 +36,7 @@ internal sealed class ClientStateMachineClock(ClientStateMachineOptions options,
         TimeSpan monotonic = Later(now.Monotonic, Monotonic);
         _lastStep = monotonic - Monotonic;
         Now = now with { Monotonic = monotonic };
-        if (_tickDue != TimeSpan.MaxValue && monotonic - _tickDue > options.MaxLate)
+        if (_tickDue != TimeSpan.MaxValue && monotonic - _tickDue > options.MaxTickDelay)
             _inTimeSince = monotonic;
         _tickDue = TimeSpan.MaxValue;
     }

@@ -95,7 +95,7 @@ internal sealed record ClientStateMachineOptions
     /// <summary>
     /// The maximum expected delay of a timer tick. A longer delay shows that the client process was paused.
     /// </summary>
-    public TimeSpan MaxLate => ResponseTimeout / 4;
+    public TimeSpan MaxTickDelay => ResponseTimeout / 4;
 
     /// <summary>
     /// The extra time that a server has to report that an acquire request timed out, before the client cancels the

@@ -39,6 +39,6 @@ internal sealed class BootstrapWaitReporter(Action<string?> notice, TimeProvider
         _reported = (why, level);
         notice(why);
         if (why is not null)
-            OrleansLog.FoundingWaits(log, level, why);
+            OrleansLog.WaitingForBootstrap(log, level, why);
     }
 }

@@ -140,7 +140,7 @@ internal sealed partial class PeerDatabaseBootstrapper
         if (responded.IsCompleted)
             return;
 
-        OrleansLog.FoundingWaits(
+        OrleansLog.WaitingForBootstrap(
             log, LogLevel.Warning, "No reachable database knows the cluster. A new cluster is bootstrapped when all databases are reachable.");
         await responded;
     }
@@ -244,7 +244,7 @@ internal sealed partial class PeerDatabaseBootstrapper
         // other silos, which then join the winner's cluster.
         await StoreInitialPeersAsync(stored[0], bootstrap, cancellationToken);
         stored[0] = stored[0] with { Bootstrap = bootstrap.ToByteArray() };
-        PeerHostLogMessages.ClusterFounded(log, new Guid(bootstrap.ClusterId.Span), options.Groups, options.Groups * stored.Count);
+        PeerHostLogMessages.ClusterBootstrapped(log, new Guid(bootstrap.ClusterId.Span), options.Groups, options.Groups * stored.Count);
         _bootstrapper.LogRestored(bootstrap.Index);
         return bootstrap;
     }

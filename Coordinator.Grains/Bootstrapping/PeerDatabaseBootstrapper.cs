@@ -95,7 +95,7 @@ internal sealed partial class PeerDatabaseBootstrapper(
                 // Another silo bootstrapped the cluster first, or this silo's write may have committed despite the
                 // error. The next iteration reloads the stored state.
                 LogLevel level = e is AlreadyBootstrappedException ? LogLevel.Information : LogLevel.Warning;
-                OrleansLog.FoundingWaits(log, level, e.Message);
+                OrleansLog.WaitingForBootstrap(log, level, e.Message);
             }
 
             await Task.Delay(RetryDelay, time, cancellationToken);

@@ -16,8 +16,8 @@ internal static partial class OrleansLog
     [LoggerMessage(3100, LogLevel.Warning, "Database {Place} is unavailable: {Problem}")]
     public static partial void DatabaseWaits(ILogger log, string place, string problem);
 
-    [LoggerMessage(EventId = 3101, Message = "The cluster has not been found or bootstrapped yet: {Why}")]
-    public static partial void FoundingWaits(ILogger log, LogLevel level, string why);
+    [LoggerMessage(EventId = 3101, Message = "The cluster has not been found or bootstrapped yet: {Why}", EventName = "FoundingWaits")]
+    public static partial void WaitingForBootstrap(ILogger log, LogLevel level, string why);
 
     [LoggerMessage(3160, LogLevel.Warning, "This instance cannot become the primary. {Why}")]
     public static partial void DatabaseHasOtherOwner(ILogger log, string why);
@@ -83,18 +83,18 @@ internal static partial class OrleansLog
     [LoggerMessage(3114, LogLevel.Debug, "Failed to query the peers of silo {Silo}: {Why}")]
     public static partial void SiloNotReached(ILogger log, string silo, string why);
 
-    [LoggerMessage(3115, LogLevel.Debug, "Failed to activate peer {Peer}, which is not active on any silo: {Why}")]
-    public static partial void PeerNotBegun(ILogger log, string peer, string why);
+    [LoggerMessage(3115, LogLevel.Debug, "Failed to activate peer {Peer}, which is not active on any silo: {Why}", EventName = "PeerNotBegun")]
+    public static partial void InactivePeerNotActivated(ILogger log, string peer, string why);
 
-    [LoggerMessage(3116, LogLevel.Error, "Supervising the cluster's instances failed")]
-    public static partial void LookoutWaits(ILogger log, Exception problem);
+    [LoggerMessage(3116, LogLevel.Error, "Supervising the cluster's instances failed", EventName = "LookoutWaits")]
+    public static partial void SupervisionFailed(ILogger log, Exception problem);
 
     [LoggerMessage(3120, LogLevel.Error, "Database {Place} was rejected and will not be used: {Why}")]
     public static partial void PlaceRefused(ILogger log, string place, string why);
 
     [LoggerMessage(3121, LogLevel.Information,
-        "This silo was paused for {Time}. It is not ready until it has confirmed that the other silos have not declared it dead")]
-    public static partial void SiloStoodStill(ILogger log, string time);
+        "This silo was paused for {Time}. It is not ready until it has confirmed that the other silos have not declared it dead", EventName = "SiloStoodStill")]
+    public static partial void SiloWasPaused(ILogger log, string time);
 
     [LoggerMessage(3122, LogLevel.Warning, "Failed to read the membership table: {Why}")]
     public static partial void MembershipNotRead(ILogger log, string why);

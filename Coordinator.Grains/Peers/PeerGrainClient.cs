@@ -50,7 +50,7 @@ internal sealed class PeerGrainClient
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
-            OrleansLog.PeerNotBegun(_log, key.ToString(), e.Message);
+            OrleansLog.InactivePeerNotActivated(_log, key.ToString(), e.Message);
         }
     }
 

@@ -47,7 +47,7 @@ internal sealed partial class PeerSupervisor(
             {
                 // For example, Orleans may be unable to list the live silos. Keep this loop running, because the loop
                 // reactivates the peers of a failed silo.
-                OrleansLog.LookoutWaits(log, e);
+                OrleansLog.SupervisionFailed(log, e);
             }
             catch (OperationCanceledException)
             {

@@ -13,7 +13,7 @@ namespace Coordinator.Grains;
 /// Orleans compares the heartbeat time that a silo wrote with the local clock, and does not require the vote of a silo
 /// that appears stale. A silo whose clock is ahead could therefore declare all other silos dead without their votes.
 /// <para>Invariants: another silo counts as stale only after this silo has seen that silo's heartbeat unchanged for
-/// <see cref="MinWatched"/>. Time during which this silo did not read the table is not counted.</para>
+/// <see cref="MinObservationTime"/>. Time during which this silo did not read the table is not counted.</para>
 /// </remarks>
 internal sealed class MembershipHeartbeats(TimeProvider time)
 {
@@ -21,7 +21,7 @@ internal sealed class MembershipHeartbeats(TimeProvider time)
     /// The minimum time for which a silo's heartbeat must be seen unchanged before the silo counts as stale. It equals
     /// two heartbeat intervals and does not depend on any wall clock.
     /// </summary>
-    public static readonly TimeSpan MinWatched = 2 * MembershipSettings.AliveInterval;
+    public static readonly TimeSpan MinObservationTime = 2 * MembershipSettings.AliveInterval;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<SiloAddress, Heartbeat> _heartbeats = [];
@@ -132,7 +132,7 @@ internal sealed class MembershipHeartbeats(TimeProvider time)
         TimeSpan passed = _readAt is { } before ? time.GetElapsedTime(before, now) : TimeSpan.Zero;
         _readAt = now;
         foreach (Heartbeat sign in _heartbeats.Values)
-            sign.Unresponsive += passed < MinWatched ? passed : MinWatched;
+            sign.Unresponsive += passed < MinObservationTime ? passed : MinObservationTime;
     }
 
     /// <summary>
@@ -142,7 +142,7 @@ internal sealed class MembershipHeartbeats(TimeProvider time)
     /// </summary>
     private static TimeSpan AtFirst(MembershipEntry entry, DateTime now)
     {
-        TimeSpan said = now - entry.IAmAliveTime, most = MembershipSettings.MaxSilence - MinWatched;
+        TimeSpan said = now - entry.IAmAliveTime, most = MembershipSettings.MaxSilence - MinObservationTime;
         return said < TimeSpan.Zero ? TimeSpan.Zero : said < most ? said : most;
     }
 

@@ -52,7 +52,7 @@ internal sealed class OwnMembershipMonitor(
 
     private async Task<bool> IsMemberAsync(CancellationToken stopping)
     {
-        OrleansLog.SiloStoodStill(log, DurationFormat.Of(PausedFor));
+        OrleansLog.SiloWasPaused(log, DurationFormat.Of(PausedFor));
         try
         {
             await membership.Refresh(default, stopping).AsTask().WaitAsync(stopping);

@@ -15,7 +15,7 @@ internal sealed class SiloDisconnectMonitor(TimeProvider time)
     /// Connections that stay open for less than this time are ignored. Silos open short connections to check whether
     /// another silo is listening, and each check would otherwise trigger more checks.
     /// </summary>
-    private static readonly TimeSpan MaxDial = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxProbeDuration = TimeSpan.FromSeconds(1);
 
     private volatile TaskCompletionSource _nextEnd = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -56,7 +56,7 @@ internal sealed class SiloDisconnectMonitor(TimeProvider time)
 
     private void ReportEnd(long startedAt)
     {
-        if (time.GetElapsedTime(startedAt) > MaxDial)
+        if (time.GetElapsedTime(startedAt) > MaxProbeDuration)
             Interlocked.Exchange(ref _nextEnd, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
 }

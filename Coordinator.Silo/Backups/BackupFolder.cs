@@ -24,7 +24,7 @@ internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProv
     /// The age after which a partial backup is assumed to be left over from a crashed silo and is deleted. No backup
     /// takes this long.
     /// </summary>
-    private static readonly TimeSpan MaxPartial = TimeSpan.FromDays(1);
+    private static readonly TimeSpan MaxPartialBackupAge = TimeSpan.FromDays(1);
 
     public string PathOf(DateTimeOffset madeAt) => Path.Combine(options.Folder, madeAt.UtcDateTime.ToString(NameFormat, CultureInfo.InvariantCulture));
 
@@ -41,7 +41,7 @@ internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProv
     {
         foreach (string path in Directory.EnumerateDirectories(options.Folder, "*" + Partial))
         {
-            if (TimeOf(Path.GetFileName(path).Split('.')[0]) is { } begunAt && (time.GetUtcNow() - begunAt).Duration() > MaxPartial)
+            if (TimeOf(Path.GetFileName(path).Split('.')[0]) is { } begunAt && (time.GetUtcNow() - begunAt).Duration() > MaxPartialBackupAge)
                 Delete(path);
         }
         foreach ((string path, _) in Backups().Skip(options.Keep))

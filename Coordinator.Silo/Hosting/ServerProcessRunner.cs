@@ -171,7 +171,7 @@ internal sealed class ServerProcessRunner : IDisposable
         NoteAddress();
         if (_web.Certificate is { } certificate)
             certificate.Changed = NoteNewCertificate;
-        _logger.DataFolderTaken(_options.DataFolder);
+        _logger.UsingDataFolder(_options.DataFolder);
         NoteOrigin();
         StartMonitoring();
         foreach (string unused in _options.Unused.Concat(_web.Otlp.Unused))

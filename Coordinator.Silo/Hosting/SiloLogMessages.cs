@@ -8,8 +8,8 @@ namespace Coordinator.Silo.Hosting;
 /// </summary>
 internal static partial class SiloLogMessages
 {
-    [LoggerMessage(1000, LogLevel.Information, "Using data folder {Folder}")]
-    public static partial void DataFolderTaken(this ILogger logger, string folder);
+    [LoggerMessage(1000, LogLevel.Information, "Using data folder {Folder}", EventName = "DataFolderTaken")]
+    public static partial void UsingDataFolder(this ILogger logger, string folder);
 
     [LoggerMessage(1001, LogLevel.Information, "Using an external PostgreSQL server: {Server}")]
     public static partial void UsingConnectionString(this ILogger logger, string server);
@@ -38,12 +38,12 @@ internal static partial class SiloLogMessages
     [LoggerMessage(1010, LogLevel.Information, "Coordinator is ready at {Url}")]
     public static partial void Ready(this ILogger logger, string url);
 
-    [LoggerMessage(1011, LogLevel.Information, "Using the server certificate in {File}, which expires at {Ends:u}")]
-    public static partial void CertificateTaken(this ILogger logger, string file, DateTimeOffset ends);
+    [LoggerMessage(1011, LogLevel.Information, "Using the server certificate in {File}, which expires at {Ends:u}", EventName = "CertificateTaken")]
+    public static partial void CertificateLoaded(this ILogger logger, string file, DateTimeOffset ends);
 
     [LoggerMessage(1012, LogLevel.Warning,
-        "The certificate in {File} expires at {Ends:u}, after which clients reject it. Replace the file; no restart is needed")]
-    public static partial void CertificateEnds(this ILogger logger, string file, DateTimeOffset ends);
+        "The certificate in {File} expires at {Ends:u}, after which clients reject it. Replace the file; no restart is needed", EventName = "CertificateEnds")]
+    public static partial void CertificateExpiring(this ILogger logger, string file, DateTimeOffset ends);
 
     [LoggerMessage(1013, LogLevel.Error, "{Problem} The previous certificate remains in use")]
     public static partial void CertificateRefused(this ILogger logger, string problem);
@@ -51,8 +51,8 @@ internal static partial class SiloLogMessages
     [LoggerMessage(1014, LogLevel.Warning, "Cannot send metrics, traces or logs to the collector configured by the OTEL_* variables: {Reason}")]
     public static partial void TelemetryNotSent(this ILogger logger, string reason);
 
-    [LoggerMessage(1015, LogLevel.Warning, "Cannot notify the service manager: {Problem}")]
-    public static partial void ServiceManagerNotTold(this ILogger logger, string problem);
+    [LoggerMessage(1015, LogLevel.Warning, "Cannot notify the service manager: {Problem}", EventName = "ServiceManagerNotTold")]
+    public static partial void ServiceManagerNotNotified(this ILogger logger, string problem);
 
     [LoggerMessage(1016, LogLevel.Critical, "The service exited with code {ExitCode}. {Problem}")]
     public static partial void ServiceEnded(this ILogger logger, int exitCode, string problem);
@@ -62,8 +62,8 @@ internal static partial class SiloLogMessages
 
     [LoggerMessage(1018, LogLevel.Warning,
         "The certificate in {File} is not valid before {Begins:u}, and clients reject it until then. "
-        + "Check the clocks of this machine and of the machine that issued it")]
-    public static partial void CertificateBegins(this ILogger logger, string file, DateTimeOffset begins);
+        + "Check the clocks of this machine and of the machine that issued it", EventName = "CertificateBegins")]
+    public static partial void CertificateNotYetValid(this ILogger logger, string file, DateTimeOffset begins);
 
     [LoggerMessage(1019, LogLevel.Warning,
         "The extended key usage of the certificate in {File} does not include server authentication (serverAuth). Clients and other servers reject it")]
@@ -86,30 +86,31 @@ internal static partial class SiloLogMessages
 
     [LoggerMessage(1045, LogLevel.Warning,
         "No access policy is enabled, so every authenticated caller can administer this cluster. "
-        + "Use the operator token to install a policy (PUT /v1/access, or coordctl access put)")]
-    public static partial void AllAdminister(this ILogger logger);
+        + "Use the operator token to install a policy (PUT /v1/access, or coordctl access put)", EventName = "AllAdminister")]
+    public static partial void NoAccessPolicy(this ILogger logger);
 
     [LoggerMessage(1046, LogLevel.Error,
         "Server {Silo} encrypts secret values with a key that this server lacks. Configure all servers with the same key file (Secrets:KeyFile)")]
     public static partial void SecretKeyMissing(this ILogger logger, string silo);
 
-    [LoggerMessage(1047, LogLevel.Warning, "The cluster was restored, and former holders may still be working until {Until:u}. {GracePeriod}")]
-    public static partial void GrantsHeldBack(this ILogger logger, DateTimeOffset until, string gracePeriod);
+    [LoggerMessage(1047, LogLevel.Warning,
+        "The cluster was restored, and former holders may still be working until {Until:u}. {GracePeriod}", EventName = "GrantsHeldBack")]
+    public static partial void GracePeriodActive(this ILogger logger, DateTimeOffset until, string gracePeriod);
 
     [LoggerMessage(1065, LogLevel.Warning,
         "No snapshot files were found at {Path}, so this server waits for another server to restore the cluster. "
         + "If no server has the files, correct --restore and restart this server")]
     public static partial void WaitingForRestore(this ILogger logger, string path);
 
-    [LoggerMessage(1048, LogLevel.Information, "The grace period after the restore has ended. The cluster grants locks again")]
-    public static partial void GrantsAgain(this ILogger logger);
+    [LoggerMessage(1048, LogLevel.Information, "The grace period after the restore has ended. The cluster grants locks again", EventName = "GrantsAgain")]
+    public static partial void GracePeriodEnded(this ILogger logger);
 
     [LoggerMessage(1049, LogLevel.Warning,
         "{Sessions} sessions in group {Group} have been deadlocked for more than a minute. They stay blocked until one of them cancels its wait or is closed")]
     public static partial void Deadlock(this ILogger logger, int sessions, int group);
 
-    [LoggerMessage(1060, LogLevel.Information, "The secret in {File} has changed and is now in effect")]
-    public static partial void SecretTaken(this ILogger logger, string file);
+    [LoggerMessage(1060, LogLevel.Information, "The secret in {File} has changed and is now in effect", EventName = "SecretTaken")]
+    public static partial void SecretReloaded(this ILogger logger, string file);
 
     [LoggerMessage(1061, LogLevel.Error, "The secret in {File} cannot be used, so the previous secret remains in effect: {Problem}")]
     public static partial void SecretRefused(this ILogger logger, string file, string problem);

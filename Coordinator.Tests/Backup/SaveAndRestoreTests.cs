@@ -21,7 +21,7 @@ namespace Coordinator.Tests.Backup;
 /// </summary>
 public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
-    private static readonly TimeSpan HoldBack = TimeSpan.FromSeconds(6);
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(6);
 
     private readonly PostgresServer _server = server;
 
@@ -47,7 +47,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
         Assert.Equal(ErrorCode.GrantsHeldBack, (await AcquireAsync(gateway, next, wait: 0)).Result.Error);
         CommandAnswer granted = await AcquireAsync(gateway, next, wait: -1);
         Assert.Equal(Outcome.Granted, granted.Result.Outcome);
-        Assert.True(TimeProvider.System.GetElapsedTime(from) >= HoldBack);
+        Assert.True(TimeProvider.System.GetElapsedTime(from) >= GracePeriod);
         Assert.NotNull(guard.Read(granted.Result.Token));
         Assert.Null(guard.Read(token));
 
@@ -256,7 +256,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
             Database = new PeerDatabaseOptions { ConnectionString = _server.ConnectionString(database) },
             SiloId = "restored",
             Replica = Replica,
-            Restore = new ClusterRestore { Files = [file], HoldBack = HoldBack },
+            Restore = new ClusterRestore { Files = [file], HoldBack = GracePeriod },
         },
         TimeProvider.System, NullLoggerFactory.Instance, CancellationToken.None);
 

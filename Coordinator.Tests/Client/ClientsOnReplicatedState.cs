@@ -18,9 +18,9 @@ internal sealed class ClientsOnReplicatedState(int level, StateSettings? setting
         new(CoordinationState.Create(settings ?? StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level));
 
     /// <summary>Selects the frames to delay. They stay in flight until the test calls <see cref="LetGo"/>.</summary>
-    public Predicate<ClientFrame> IsHeldBack { get; set; } = _ => false;
+    public Predicate<ClientFrame> IsDelayed { get; set; } = _ => false;
 
-    public List<(ClientStateMachineHost Host, ClientFrame Frame)> HeldBack { get; } = [];
+    public List<(ClientStateMachineHost Host, ClientFrame Frame)> Delayed { get; } = [];
 
     /// <summary>
     /// The number of requests that the replicated state rejected because the session's table of request results was
@@ -54,9 +54,9 @@ internal sealed class ClientsOnReplicatedState(int level, StateSettings? setting
     /// <summary>Delivers the delayed frames, as if a stalled connection had recovered.</summary>
     public void LetGo()
     {
-        (ClientStateMachineHost Host, ClientFrame Frame)[] late = [.. HeldBack];
-        HeldBack.Clear();
-        IsHeldBack = _ => false;
+        (ClientStateMachineHost Host, ClientFrame Frame)[] late = [.. Delayed];
+        Delayed.Clear();
+        IsDelayed = _ => false;
         foreach ((ClientStateMachineHost host, ClientFrame frame) in late)
             Serve(host, frame);
         Run();
@@ -91,9 +91,9 @@ internal sealed class ClientsOnReplicatedState(int level, StateSettings? setting
 
     private void Serve(ClientStateMachineHost host, ClientFrame frame)
     {
-        if (IsHeldBack(frame))
+        if (IsDelayed(frame))
         {
-            HeldBack.Add((host, frame));
+            Delayed.Add((host, frame));
         }
         else if (frame.KeepAlive is { } alive)
         {

@@ -54,29 +54,29 @@ internal sealed class FakeCluster(int group = 0)
     }
 
     /// <summary>
-    /// Executes a command at most once. The <paramref name="response"/> callback is called immediately or, for a queued
+    /// Executes a command at most once. The <paramref name="respond"/> callback is called immediately or, for a queued
     /// acquire request, when its wait ends.
     /// </summary>
-    public void Execute(Command command, Action<CommandAnswer> response)
+    public void Execute(Command command, Action<CommandAnswer> respond)
     {
         Index++;
         if (command.OperationCase == Command.OperationOneofCase.CreateSession)
         {
-            response(Respond(Create(command.CreateSession)));
+            respond(Respond(Create(command.CreateSession)));
             return;
         }
         if (!Sessions.TryGetValue(command.SessionId, out FakeSession? session))
         {
-            response(Respond(Result(Outcome.None, ErrorCode.SessionNotFound)));
+            respond(Respond(Result(Outcome.None, ErrorCode.SessionNotFound)));
             return;
         }
         session.Forget(command.AnsweredBelow);
         if (command.RequestId < session.AnsweredBelow)
         {
-            response(Respond(Result(Outcome.None, ErrorCode.RequestIdStale)));
+            respond(Respond(Result(Outcome.None, ErrorCode.RequestIdStale)));
             return;
         }
-        session.Listen(command.RequestId, result => response(Respond(result)));
+        session.Listen(command.RequestId, result => respond(Respond(result)));
         if (!session.Begin(command.RequestId, command))
             return;
         Executed++;
@@ -305,11 +305,11 @@ internal sealed class FakeSession(long id, ByteString nonce, TimeSpan ttl)
     /// Registers a response callback. Every copy of a request gets a response on its own connection, because retries
     /// can overtake each other.
     /// </summary>
-    public void Listen(long requestId, Action<CommandResult> response)
+    public void Listen(long requestId, Action<CommandResult> respond)
     {
         if (!_listeners.TryGetValue(requestId, out List<Action<CommandResult>>? listeners))
             _listeners.Add(requestId, listeners = []);
-        listeners.Add(response);
+        listeners.Add(respond);
     }
 
     /// <summary>Records the start of a request.</summary>
@@ -346,7 +346,7 @@ internal sealed class FakeSession(long id, ByteString nonce, TimeSpan ttl)
     {
         if (!_listeners.Remove(requestId, out List<Action<CommandResult>>? listeners))
             return;
-        foreach (Action<CommandResult> response in listeners)
-            response(result);
+        foreach (Action<CommandResult> respond in listeners)
+            respond(result);
     }
 }

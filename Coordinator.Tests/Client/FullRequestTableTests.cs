@@ -47,7 +47,7 @@ public sealed class FullRequestTableTests
         ClientStateMachineHost client = cluster.Add();
         HeldGrant first = Acquire(cluster, client, "first");
         HeldGrant[] others = [.. Enumerable.Range(0, 6).Select(i => Acquire(cluster, client, $"a/{i}"))];
-        cluster.IsHeldBack = frame => frame.Command?.ReleaseLock is { Name: "first" };
+        cluster.IsDelayed = frame => frame.Command?.ReleaseLock is { Name: "first" };
 
         cluster.Submit(client, new ReleaseOperation(first));
         foreach (HeldGrant other in others)
@@ -82,7 +82,7 @@ public sealed class FullRequestTableTests
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldsApart, new StateSettings { OpenRequestsPerSession = 4 });
         ClientStateMachineHost client = cluster.Add();
         Acquire(cluster, client, "before");
-        cluster.IsHeldBack = frame => frame.Command?.AcquireLock is { Name: "late" };
+        cluster.IsDelayed = frame => frame.Command?.AcquireLock is { Name: "late" };
         AcquireOperation late = new("late", Timeout.InfiniteTimeSpan);
         cluster.Submit(client, late);
         for (int i = 0; i < 4; i++)

@@ -37,7 +37,7 @@ public sealed class LateRequestTests
         AcquireRequest request = new() { Names = ["a"], IsReentrant = true };
         Acquire(cluster, client, request);
         HeldGrant inner = Acquire(cluster, client, request);
-        cluster.IsHeldBack = frame => frame.Command?.DowngradeLock is not null;
+        cluster.IsDelayed = frame => frame.Command?.DowngradeLock is not null;
         cluster.Submit(client, Downgrade(inner));
 
         object released = cluster.Submit(client, new ReleaseOperation(inner));
@@ -98,7 +98,7 @@ public sealed class LateRequestTests
         ClientsOnReplicatedState cluster = new(FeatureLevels.Known);
         ClientStateMachineHost client = cluster.Add();
         cluster.Submit(client, Put("first"));
-        cluster.IsHeldBack = frame => frame.Command?.PutConfig?.Value.ToStringUtf8() is "slow" or "old";
+        cluster.IsDelayed = frame => frame.Command?.PutConfig?.Value.ToStringUtf8() is "slow" or "old";
         cluster.Submit(client, Put("slow", key: "other"));
         WriteOperation old = Put("old");
         cluster.Submit(client, old);
@@ -117,7 +117,7 @@ public sealed class LateRequestTests
         ClientStateMachineHost client = cluster.Add();
         // Because the lock has a lock delay, the client lets the lost session expire instead of ending it explicitly.
         Acquire(cluster, client, new AcquireRequest { Names = ["a"], LockDelay = TimeSpan.FromSeconds(1) });
-        cluster.IsHeldBack = frame => frame.Command?.PutConfig?.Value.ToStringUtf8() == "old";
+        cluster.IsDelayed = frame => frame.Command?.PutConfig?.Value.ToStringUtf8() == "old";
         object unknown = cluster.Submit(client, Put("old"));
         client.Machine.HostLost(client.Opened[0], client.Now);
 
@@ -148,7 +148,7 @@ public sealed class LateRequestTests
     {
         (ClientsOnReplicatedState cluster, ClientStateMachineHost client) = StartWithStandby(FeatureLevels.Known);
         HeldGrant holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
-        cluster.IsHeldBack = frame => frame.Command is { PutConfig: not null } or { CancelWait: not null };
+        cluster.IsDelayed = frame => frame.Command is { PutConfig: not null } or { CancelWait: not null };
         WriteOperation write = Put("old");
         cluster.Submit(client, write);
         client.Cancel(write);
@@ -316,12 +316,12 @@ public sealed class LateRequestTests
     /// </summary>
     private static void CancelDelayed(ClientsOnReplicatedState cluster, ClientStateMachineHost client, ClientOperation operation)
     {
-        cluster.IsHeldBack = _ => true;
+        cluster.IsDelayed = _ => true;
         cluster.Submit(client, operation);
         client.Cancel(operation);
         client.Sent.Clear();
-        Assert.Single(cluster.HeldBack);
-        cluster.IsHeldBack = _ => false;
+        Assert.Single(cluster.Delayed);
+        cluster.IsDelayed = _ => false;
         Reconnect(cluster, client);
     }
 

@@ -25,7 +25,7 @@ public sealed class SharedReadersTests
         ClientStateMachineHost other = cluster.Add();
         HeldGrant first = Take(cluster, client, BriefRead);
         cluster.Pass(TimeSpan.FromSeconds(5));
-        cluster.IsHeldBack = frame => frame.Command?.ReleaseLock is not null;
+        cluster.IsDelayed = frame => frame.Command?.ReleaseLock is not null;
         cluster.Submit(client, new ReleaseOperation(first));
         HeldGrant second = Take(cluster, client, BriefRead);
         cluster.LetGo();
@@ -80,10 +80,10 @@ public sealed class SharedReadersTests
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldTimesApart);
         ClientStateMachineHost client = cluster.Add();
         HeldGrant first = Take(cluster, client, Read);
-        cluster.IsHeldBack = frame => frame.Command?.AcquireLock is not null;
+        cluster.IsDelayed = frame => frame.Command?.AcquireLock is not null;
         object brief = cluster.Submit(client, new AcquireOperation(BriefRead, Timeout.InfiniteTimeSpan));
         // The cluster grants the read lock to the second reader, but the client does not receive the response.
-        cluster.Group.Apply(Assert.Single(cluster.HeldBack).Frame.Command);
+        cluster.Group.Apply(Assert.Single(cluster.Delayed).Frame.Command);
         cluster.Pass(Short * 2);
         cluster.Submit(client, new ReleaseOperation(first));
         Assert.Equal(0, cluster.Group.State.HoldingCount);
@@ -151,16 +151,16 @@ public sealed class SharedReadersTests
     {
         ClientsOnReplicatedState cluster = new(FeatureLevels.HoldTimesApart);
         ClientStateMachineHost client = cluster.Add();
-        cluster.IsHeldBack = frame => frame.Command?.AcquireLock is not null || frame.Command?.CancelWait is not null;
+        cluster.IsDelayed = frame => frame.Command?.AcquireLock is not null || frame.Command?.CancelWait is not null;
         object earlier = cluster.Submit(client, new AcquireOperation(Write, TimeSpan.FromSeconds(1)));
         cluster.Pass(TimeSpan.FromSeconds(2));
-        (ClientStateMachineHost Host, ClientFrame Frame) cancel = cluster.HeldBack.Single(sent => sent.Frame.Command.CancelWait is not null);
-        cluster.HeldBack.Remove(cancel);
+        (ClientStateMachineHost Host, ClientFrame Frame) cancel = cluster.Delayed.Single(sent => sent.Frame.Command.CancelWait is not null);
+        cluster.Delayed.Remove(cancel);
         cluster.LetGo();
         cluster.Submit(client, new ReleaseOperation(Assert.IsType<CallResult.Acquired>(client.Completed[earlier]).Holding));
         Take(cluster, client, Write);
 
-        cluster.HeldBack.Add(cancel);
+        cluster.Delayed.Add(cancel);
         cluster.LetGo();
 
         object reader = cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));

@@ -48,9 +48,9 @@ public sealed class RestoredClusterTests : IDisposable
                 await all.ExecuteNonQueryAsync();
                 await cluster.Start(2).ReadyAsync();
                 await using CoordinatorClient client = Client(cluster.Urls[0]);
-                CoordinatorException heldBack = await Assert.ThrowsAnyAsync<CoordinatorException>(
+                CoordinatorException duringGracePeriod = await Assert.ThrowsAnyAsync<CoordinatorException>(
                     () => client.Locks.TryAcquireAsync(Spaces[0] + "/lock"));
-                Assert.Equal(ErrorCode.GrantsHeldBack, heldBack.Code);
+                Assert.Equal(ErrorCode.GrantsHeldBack, duringGracePeriod.Code);
                 await using var waiting = new NpgsqlCommand("SELECT count(*) FROM pg_locks WHERE NOT granted", connection);
                 await UntilAsync(async () => await waiting.ExecuteScalarAsync() is > 0L, "the second server is storing its peers");
                 await cluster.KillAsync(1);

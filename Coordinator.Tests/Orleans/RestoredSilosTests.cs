@@ -47,12 +47,12 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         Guid made = await silo.Groups.Founded.WaitAsync(WaitTimeout);
         Assert.NotEqual(saved.Files[0].Header.ClusterId, made);
         await CheckAsync(silo, "saved");
-        CoordinatorException heldBack = await Assert.ThrowsAnyAsync<CoordinatorException>(
+        CoordinatorException duringGracePeriod = await Assert.ThrowsAnyAsync<CoordinatorException>(
             () => silo.Grains.GetCoordinator().Locks.TryAcquireAsync(Keys[0]).WaitAsync(WaitTimeout));
-        Assert.Equal(ErrorCode.GrantsHeldBack, heldBack.Code);
+        Assert.Equal(ErrorCode.GrantsHeldBack, duringGracePeriod.Code);
         CoordinatorException timedOut = await Assert.ThrowsAsync<CoordinatorException>(
             () => silo.Grains.GetCoordinator().Locks.AcquireAsync(Keys[0], TimeSpan.FromMilliseconds(200)));
-        Assert.All([heldBack, timedOut], e => Assert.Matches(@"until \d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ, .* coordctl end-hold-back", e.Message));
+        Assert.All([duringGracePeriod, timedOut], e => Assert.Matches(@"until \d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ, .* coordctl end-hold-back", e.Message));
         long before = saved.Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
         Assert.All(await PutAsync(silo, "after"), put => Assert.True(put.Revision > before));
         await StopAsync(silo);

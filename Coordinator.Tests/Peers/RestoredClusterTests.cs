@@ -17,7 +17,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
 {
     private const int Groups = 2;
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan HoldBack = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromMinutes(5);
     private static readonly Guid Before = Guid.NewGuid();
     private static readonly ClusterRestore Files = Of("blue");
     private static readonly ClusterRestore Others = Of("green");
@@ -44,10 +44,10 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
             Assert.Equal(ErrorCode.GrantsHeldBack, (await AcquireAsync(gateway, session)).Result.Error);
 
             // Every silo reports when the grace period ends, and an operator can end it early.
-            await UntilHeldBackAsync(group, until => until - DateTimeOffset.UtcNow is { } left && left > TimeSpan.Zero && left <= HoldBack);
+            await UntilGracePeriodAsync(group, until => until - DateTimeOffset.UtcNow is { } left && left > TimeSpan.Zero && left <= GracePeriod);
             Assert.Equal(ErrorCode.Ok, (await SilosInMemory.ExecuteAsync(gateway, new Command { EndHoldBack = new EndHoldBack() })).Result.Error);
             Assert.Equal(ErrorCode.Ok, (await AcquireAsync(gateway, session, requestId: 1)).Result.Error);
-            await UntilHeldBackAsync(group, until => until is null);
+            await UntilGracePeriodAsync(group, until => until is null);
         }
     }
 
@@ -206,7 +206,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     private static ClusterRestore Of(string colour) => new()
     {
         Files = [.. Enumerable.Range(0, Groups).Select(group => SavedStates.FileOf(group, Before, SavedStates.KeyOf(group, Groups), colour))],
-        HoldBack = HoldBack,
+        HoldBack = GracePeriod,
     };
 
     /// <summary>
@@ -272,7 +272,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     private static Task<CommandAnswer> AcquireAsync(GroupGateway gateway, long session, long requestId = 0) => SilosInMemory.ExecuteAsync(
         gateway, new Command { SessionId = session, RequestId = requestId, AcquireLock = new AcquireLock { Name = "lock" } });
 
-    private async Task UntilHeldBackAsync(int group, Func<DateTimeOffset?, bool> isReported)
+    private async Task UntilGracePeriodAsync(int group, Func<DateTimeOffset?, bool> isReported)
     {
         using CancellationTokenSource timeout = new(WaitTimeout);
         while (!SilosInMemory.Ids.All(silo => isReported(_silos.On(silo).Gateways[group].GetStatus().HeldBackUntil)))

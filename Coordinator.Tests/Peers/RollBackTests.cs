@@ -52,7 +52,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         /// <summary>
         /// The entire machine is rolled back, including the durability marker. The other two peers detect the rollback.
         /// </summary>
-        FileGoesBackToo,
+        FileIsRolledBackToo,
     }
 
     [Fact]
@@ -186,7 +186,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         await PutBackAsync(silo, "before");
         if (lost == Lost.File)
             File.Delete(FileOf(silo));
-        else if (lost == Lost.FileGoesBackToo)
+        else if (lost == Lost.FileIsRolledBackToo)
             await File.WriteAllTextAsync(FileOf(silo), fileBefore);
 
         _events.Clear();

@@ -58,7 +58,7 @@ public sealed class StorageRollbackCheckTests
         peer.Turn(machine => machine.Receive(last with { StorageAnswer = last.StorageAnswer! with { IsUnverified = isOtherUnverified } }));
 
         if (isUnverified && isOtherUnverified)
-            AssertWentBack(peer, "A majority of the databases");
+            AssertRolledBack(peer, "A majority of the databases");
         else
             Assert.Null(Assert.IsType<StorageWitness>(peer.Effects.RecordWitness).Verdict);
     }
@@ -94,12 +94,12 @@ public sealed class StorageRollbackCheckTests
         MachineUnderTest peer = Activated(File());
         peer.Turn();
         Respond(peer, 2, StoredEpoch, StoredWrite + 1);
-        AssertWentBack(peer, "peer 2 has seen write 101");
+        AssertRolledBack(peer, "peer 2 has seen write 101");
         Assert.NotNull(peer.Effects.RecordWitness?.Verdict);
 
         MachineUnderTest restarted = Activated(File() with { Verdict = "It was found." });
         restarted.Turn();
-        AssertWentBack(restarted, "It was found.");
+        AssertRolledBack(restarted, "It was found.");
     }
 
     [Theory]
@@ -109,7 +109,7 @@ public sealed class StorageRollbackCheckTests
     {
         MachineUnderTest peer = Activated(File() with { Mark = Mark(epoch, writeSeq) });
         peer.Turn();
-        AssertWentBack(peer, "the durability marker records");
+        AssertRolledBack(peer, "the durability marker records");
         Assert.True(Sent(peer).Count == 0, what);
     }
 
@@ -206,7 +206,7 @@ public sealed class StorageRollbackCheckTests
         Ask(peer, 2, MessageType.Heartbeat, afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((2L, MessageType.StorageQuestion), Sent(peer));
         Respond(peer, 2, StoredEpoch, StoredWrite + 40);
-        AssertWentBack(peer, "peer 2 has seen write 140");
+        AssertRolledBack(peer, "peer 2 has seen write 140");
     }
 
     [Fact]
@@ -233,7 +233,7 @@ public sealed class StorageRollbackCheckTests
         Ask(peer, 2, MessageType.Heartbeat);
         Respond(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
         Respond(peer, 3, StoredEpoch - 1, StoredWrite + 1, MachineUnderTest.FirstIndex, 2, 3);
-        AssertWentBack(peer, "peer 3 has seen write 101");
+        AssertRolledBack(peer, "peer 3 has seen write 101");
     }
 
     [Fact]
@@ -339,7 +339,7 @@ public sealed class StorageRollbackCheckTests
                 [.. (voters.Length > 0 ? voters : [1, 2, 3]).Select(voter => new PeerId(voter))], []),
         };
 
-    private static void AssertWentBack(MachineUnderTest peer, string why)
+    private static void AssertRolledBack(MachineUnderTest peer, string why)
     {
         Assert.Equal(ServiceState.Quarantined, peer.Machine.Service);
         Assert.Contains(why, peer.Effects.WentBack, StringComparison.Ordinal);

@@ -40,7 +40,8 @@ public sealed class LogIndexJumpTests
 
     [Fact]
     public void A_released_lease_still_extends_the_grace_period_after_a_jump() =>
-        Assert.Equal(HourUs, DataLossRecovery.Create([LogIndexJump.Plan(Peer(), Start.AddHours(1))!], isUpgrade: false, Start.AddHours(2)).HoldBack.LeasesUs);
+        Assert.Equal(
+            HourUs, DataLossRecovery.Create([LogIndexJump.Plan(Peer(), Start.AddHours(1))!], isUpgrade: false, Start.AddHours(2)).GracePeriod.LeasesUs);
 
     [Fact]
     public void Two_recoveries_from_one_recent_backup_do_not_repeat_tokens()

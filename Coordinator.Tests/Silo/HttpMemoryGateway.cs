@@ -71,7 +71,7 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group, new
     public int? Survives { get; set; }
 
     /// <summary>The end time of the grace period after a restore, as reported in the group status.</summary>
-    public DateTimeOffset? HeldBackUntil { get; set; }
+    public DateTimeOffset? GracePeriodEnd { get; set; }
 
     /// <summary>
     /// A semaphore that is released once for each acquire request that was abandoned while it waited.
@@ -179,7 +179,7 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group, new
         ])
     {
         Silos = Silos,
-        HeldBackUntil = HeldBackUntil,
+        HeldBackUntil = GracePeriodEnd,
         Durability = Survives is { } faults ? new Durability(faults, "it was said") : null,
     };
 

@@ -114,7 +114,7 @@ public sealed class GracePeriodCreditTests
     {
         MachineUnderTest peer = new(new ConfState { Voters = [new(1)] });
         LockTable locks = peer.Machine.State.Holdings;
-        locks.HoldBack(Period.LocksUs, Period.LeasesUs);
+        locks.SetGracePeriod(Period.LocksUs, Period.LeasesUs);
         locks.Recovery = new RecoveryClockHistory(Start, Period);
         locks.Recovery.Add(Clocks(0));
         peer.Machine.Clocks = Clocks(40);

@@ -11,7 +11,7 @@ namespace Coordinator.Tests.State;
 public sealed class RestoredStateTests
 {
     private const long Start = 1_000_000;
-    private const long HoldBack = 60 * StateGroup.Second;
+    private const long GracePeriodUs = 60 * StateGroup.Second;
 
     [Fact]
     public void Restore_keeps_the_configuration_and_discards_all_sessions_locks_and_waiters()
@@ -65,7 +65,7 @@ public sealed class RestoredStateTests
         StateGroup before = Lively(out _);
         long highest = before.LastIndex;
         StateGroup group = Restore(before);
-        long ends = group.State.LogTimeUs + HoldBack;
+        long ends = group.State.LogTimeUs + GracePeriodUs;
         long first = group.Create(ttl: 600 * StateGroup.Second);
         long second = group.Create(ttl: 600 * StateGroup.Second);
         StateGroup.IsQueued(group.Acquire(first, "lock", StateGroup.Unbounded), group.LastIndex);
@@ -125,7 +125,7 @@ public sealed class RestoredStateTests
         long begun = group.State.LogTimeUs;
         for (int quarter = 0; quarter <= 4; quarter++)
         {
-            long stamp = begun + (quarter * HoldBack / 4);
+            long stamp = begun + (quarter * GracePeriodUs / 4);
             Assert.Equal(group.Advance(stamp).Result, copy.Advance(stamp).Result);
             Assert.Equal(group.HolderOf("lock"), copy.HolderOf("lock"));
             Assert.Equal(group.State.ContentsHash(), copy.State.ContentsHash());
@@ -137,7 +137,7 @@ public sealed class RestoredStateTests
     public void Snapshot_is_rejected_if_it_has_both_a_lock_holder_and_an_active_grace_period()
     {
         StateGroup group = Lively(out _);
-        group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack, leasesUntilUs: 0);
+        group.State.Holdings.SetGracePeriod(group.State.LogTimeUs + GracePeriodUs, leasesUntilUs: 0);
         var rejected = Assert.Throws<InvalidDataException>(() => group.Copy());
         Assert.Contains("granted during the grace period", rejected.Message, StringComparison.Ordinal);
     }
@@ -174,7 +174,7 @@ public sealed class RestoredStateTests
         Assert.Equal((30 + 7) * StateGroup.Second, StateContents.Of(group.State).LongestHoldUs);
         // In a restored group, the remaining grace period counts as hold time, because lock holders of the original
         // cluster may still be running.
-        Assert.Equal(HoldBack, StateContents.Of(Restore(group).State).LongestHoldUs);
+        Assert.Equal(GracePeriodUs, StateContents.Of(Restore(group).State).LongestHoldUs);
     }
 
     [Fact]
@@ -195,7 +195,7 @@ public sealed class RestoredStateTests
         StateGroup before = Lively(out _);
         long last = before.State.Revision;
 
-        StateGroup renewed = new(RestoredState.WithHistory(before.State, StateGroup.Membership(), Start, new Term(1), HoldBack));
+        StateGroup renewed = new(RestoredState.WithHistory(before.State, StateGroup.Membership(), Start, new Term(1), GracePeriodUs));
         StateGroup after = renewed.Copy();
 
         Assert.Equal(renewed.State.Config.ContentsHash, after.State.Config.ContentsHash);
@@ -218,19 +218,19 @@ public sealed class RestoredStateTests
     {
         CoordinationState saved = CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level);
         StateGroup group = new StateGroup(RestoredState.Create(
-            saved, StateGroup.Membership(), Start, new Term(1), new(lockMinutes * HoldBack, leaseMinutes * HoldBack), keepsHistory: false)).Copy();
+            saved, StateGroup.Membership(), Start, new Term(1), new(lockMinutes * GracePeriodUs, leaseMinutes * GracePeriodUs), keepsHistory: false)).Copy();
         long session = group.Create(ttl: 600 * StateGroup.Second);
         group.Acquire(session, "name", StateGroup.Unbounded);
-        group.Advance(HoldBack - 1);
+        group.Advance(GracePeriodUs - 1);
         Assert.Equal((0, ErrorCode.GrantsHeldBack), (group.HolderOf("name"), group.Apply(Lease("name")).Result.Error));
 
-        group.Advance(HoldBack);
+        group.Advance(GracePeriodUs);
         Assert.Equal((grantsLock, grantsLease), (group.HolderOf("name") == session, group.Apply(Lease("name")).Result.Outcome == Outcome.Granted));
         // A second recovery must keep the rest of the period.
-        Assert.InRange(GracePeriod.Covering(group.State, isComplete: false).LeasesUs, grantsLease ? 1 : HoldBack, HoldBack);
+        Assert.InRange(GracePeriod.Covering(group.State, isComplete: false).LeasesUs, grantsLease ? 1 : GracePeriodUs, GracePeriodUs);
 
         group = group.Copy();
-        group.Advance(2 * HoldBack);
+        group.Advance(2 * GracePeriodUs);
         Assert.Equal((session, Outcome.Granted), (group.HolderOf("name"), group.Apply(Lease("name")).Result.Outcome));
     }
 
@@ -240,7 +240,7 @@ public sealed class RestoredStateTests
 
     private static StateGroup Restore(StateGroup before) => new(RestoredState.Of(
         before.State, StateGroup.Membership() with { ClusterId = new Guid("11111111-0f0e-4bb4-9b2e-1de7a3a6a001") }, Start,
-        new Term(1), HoldBack));
+        new Term(1), GracePeriodUs));
 
     private static StateGroup Lively(out long session)
     {

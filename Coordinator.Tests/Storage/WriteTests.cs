@@ -52,11 +52,11 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
             Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(write));
             tails.Ended(write, WriteOutcome.Committed);
             if (i >= 3)
-                Assert.Equal(seen, await StoredSightingsAsync(peer.Key));
+                Assert.Equal(seen, await StoredPositionsAsync(peer.Key));
         }
     }
 
-    private async Task<IReadOnlyList<PeerSighting>> StoredSightingsAsync(PeerKey key) =>
+    private async Task<IReadOnlyList<PeerSighting>> StoredPositionsAsync(PeerKey key) =>
         ObservedPeerPositionsCodec.Decode(
             key, await QueryAsync<byte[]>($"SELECT sightings FROM coordinator.peer WHERE group_id = {key.Group} AND peer_id = {key.Peer}"));
 

@@ -18,7 +18,7 @@ namespace Coordinator.Tests.Upgrade;
 [Trait("Category", "Processes")]
 public sealed class PreviousReleaseTests(ITestOutputHelper output)
 {
-    private static readonly bool[] PassGoesBack = [false, true, false];
+    private static readonly bool[] PassIsRollback = [false, true, false];
 
     [UpgradeFact]
     [Trait("Category", "Extended")]
@@ -136,14 +136,14 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
         load.Start(isPrevious: false, [client, .. urls]);
         await load.ProgressAsync();
 
-        foreach (bool goesBack in PassGoesBack)
+        foreach (bool isRollback in PassIsRollback)
         {
             for (int silo = 0; silo < urls.Length; silo++)
             {
-                await replace(silo, goesBack ? previous : SiloProcess.ProgramFolder);
+                await replace(silo, isRollback ? previous : SiloProcess.ProgramFolder);
                 await load.ProgressAsync();
             }
-            await load.AssertUnconfirmedAsync(isPrevious: goesBack, level);
+            await load.AssertUnconfirmedAsync(isPrevious: isRollback, level);
         }
         await load.ConfirmUpgradeAsync();
         await replace(0, SiloProcess.ProgramFolder);
@@ -165,11 +165,11 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
                 load.Start(isPrevious: true, args);
             await load.ProgressAsync();
 
-            foreach (bool goesBack in PassGoesBack)
+            foreach (bool isRollback in PassIsRollback)
             {
                 for (int i = 0; i < Instances; i++)
-                    await ReplaceOldestAsync(goesBack);
-                await load.AssertUnconfirmedAsync(isPrevious: goesBack);
+                    await ReplaceOldestAsync(isRollback);
+                await load.AssertUnconfirmedAsync(isPrevious: isRollback);
             }
             await load.ConfirmUpgradeAsync();
             await ReplaceOldestAsync(isPrevious: false);

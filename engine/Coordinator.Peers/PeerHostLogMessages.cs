@@ -81,8 +81,8 @@ internal static partial class PeerHostLogMessages
     [LoggerMessage(3006, LogLevel.Warning, "Failed to delete the chunks of old snapshots of store {Peer}")]
     public static partial void SnapshotGarbageKept(ILogger log, string peer, Exception problem);
 
-    [LoggerMessage(3044, LogLevel.Information, "Bootstrapped cluster {Cluster} with {Groups} groups and {Peers} peers in total")]
-    public static partial void ClusterFounded(ILogger log, Guid cluster, int groups, int peers);
+    [LoggerMessage(3044, LogLevel.Information, "Bootstrapped cluster {Cluster} with {Groups} groups and {Peers} peers in total", EventName = "ClusterFounded")]
+    public static partial void ClusterBootstrapped(ILogger log, Guid cluster, int groups, int peers);
 
     [LoggerMessage(3045, LogLevel.Information, "Moved the leader of group {Group} to server {Silo}, which led {Difference} fewer groups")]
     public static partial void LeaderSpread(ILogger log, int group, string silo, int difference);
@@ -150,30 +150,31 @@ internal static partial class PeerHostLogMessages
         + "The clock of this machine, or of a machine that scheduled the job earlier, is wrong")]
     private static partial void JobAhead(ILogger log, string peer, string job, long aheadS);
 
-    [LoggerMessage(3030, LogLevel.Information, "This server joined cluster {Cluster} with {Peers} peers, one per group")]
-    public static partial void TookPart(ILogger log, Guid cluster, int peers);
+    [LoggerMessage(3030, LogLevel.Information, "This server joined cluster {Cluster} with {Peers} peers, one per group", EventName = "TookPart")]
+    public static partial void JoinedCluster(ILogger log, Guid cluster, int peers);
 
-    [LoggerMessage(3031, LogLevel.Information, "This server has not joined a cluster yet: {Why}")]
-    public static partial void FoundingWaits(ILogger log, string why);
+    [LoggerMessage(3031, LogLevel.Information, "This server has not joined a cluster yet: {Why}", EventName = "FoundingWaits")]
+    public static partial void WaitingForBootstrap(ILogger log, string why);
 
     [LoggerMessage(3032, LogLevel.Critical,
         "Server {Silo} has lost its peer {Peer}, because the storage ID in its database differs from the one in the membership. "
         + "The server now forwards requests to the other servers")]
     public static partial void PeerIsLost(ILogger log, string silo, PeerKey peer);
 
-    [LoggerMessage(3034, LogLevel.Warning, "Failed to create peer {Peer}")]
-    public static partial void PeerNotMade(ILogger log, PeerKey peer, Exception problem);
+    [LoggerMessage(3034, LogLevel.Warning, "Failed to create peer {Peer}", EventName = "PeerNotMade")]
+    public static partial void PeerNotCreated(ILogger log, PeerKey peer, Exception problem);
 
-    [LoggerMessage(3035, LogLevel.Information, "Peer {Peer} already exists with storage ID {StorageId} but was never proposed")]
-    public static partial void PeerIsThere(ILogger log, PeerKey peer, Guid storageId);
+    [LoggerMessage(3035, LogLevel.Information, "Peer {Peer} already exists with storage ID {StorageId} but was never proposed", EventName = "PeerIsThere")]
+    public static partial void PeerAlreadyExists(ILogger log, PeerKey peer, Guid storageId);
 
     [LoggerMessage(3033, LogLevel.Warning, "Dropped a message that server {Silo} sent for peer {Peer}, which belongs to server {Owner}")]
     public static partial void ForeignEnvelope(ILogger log, string silo, PeerKey peer, string owner);
 
     [LoggerMessage(3040, LogLevel.Critical,
         "The database of peer {Peer} was rolled back, and the peer no longer participates in its group: {Why} Replace it with a new peer. "
-        + "If all databases of the group were restored, create a new cluster from them (see docs/operations/backup.md, \"All databases were restored\")")]
-    public static partial void StorageWentBack(ILogger log, PeerKey peer, string why);
+        + "If all databases of the group were restored, create a new cluster from them (see docs/operations/backup.md, \"All databases were restored\")",
+        EventName = "StorageWentBack")]
+    public static partial void StorageRolledBack(ILogger log, PeerKey peer, string why);
 
     [LoggerMessage(3046, LogLevel.Warning,
         "Coordinator:TrustStorage is set, so this start skips the check for rolled-back databases. "
@@ -207,15 +208,18 @@ internal static partial class PeerHostLogMessages
     private static partial void StorageRenewed(ILogger log, string why, string holdBack, string? gracePeriod);
 
     [LoggerMessage(3041, LogLevel.Error,
-        "The durability marker of store {Peer} cannot be read, so the check for a database rollback relies on the remaining evidence")]
-    public static partial void WitnessNotRead(ILogger log, string peer, Exception problem);
+        "The durability marker of store {Peer} cannot be read, so the check for a database rollback relies on the remaining evidence",
+        EventName = "WitnessNotRead")]
+    public static partial void DurabilityMarkerNotRead(ILogger log, string peer, Exception problem);
 
-    [LoggerMessage(3043, LogLevel.Warning, "Failed to delete the obsolete durability marker file {StorageId}. You can delete it manually")]
-    public static partial void WitnessKept(ILogger log, Guid storageId, Exception problem);
+    [LoggerMessage(3043, LogLevel.Warning,
+        "Failed to delete the obsolete durability marker file {StorageId}. You can delete it manually", EventName = "WitnessKept")]
+    public static partial void DurabilityMarkerNotDeleted(ILogger log, Guid storageId, Exception problem);
 
     [LoggerMessage(3042, LogLevel.Error,
-        "Cannot write the durability marker of store {Peer}, which detects database rollbacks. A newly opened store waits until the write succeeds")]
-    public static partial void WitnessNotWritten(ILogger log, string peer, Exception problem);
+        "Cannot write the durability marker of store {Peer}, which detects database rollbacks. A newly opened store waits until the write succeeds",
+        EventName = "WitnessNotWritten")]
+    public static partial void DurabilityMarkerNotWritten(ILogger log, string peer, Exception problem);
 
     [LoggerMessage(3050, LogLevel.Warning, "This server cannot use the cluster ID in its data directory, and might not detect a wrong database: {Why}")]
     public static partial void ClusterIdFileSkipped(ILogger log, string why);

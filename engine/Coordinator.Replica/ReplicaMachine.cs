@@ -258,7 +258,7 @@ public sealed class ReplicaMachine
         Keys = State.KeyCount,
         ConfigurationBytes = State.ConfigurationBytes,
         HeldBackUntilMs = _gracePeriodEnd.ToUnixMs(_replica.State.HeldBackUntilUs),
-        LeasesHeldBackUntilMs = _leaseGracePeriodEnd.ToUnixMs(_replica.State.Holdings.LeasesHeldBackUntilUs),
+        LeasesHeldBackUntilMs = _leaseGracePeriodEnd.ToUnixMs(_replica.State.Holdings.LeaseGracePeriodEndUs),
         Watches = _watches.OpenCount,
         IsOutdated = _rollbackDetector.IsOutdated,
         IsReplaced = _service.IsReplaced,

@@ -18,7 +18,7 @@ internal static class CommandOutputWriter
     /// <summary>
     /// The minimum width to which a table column is truncated. Shorter names would be unrecognizable.
     /// </summary>
-    private const int MinCut = 8;
+    private const int MinColumnWidth = 8;
 
     /// <summary>The minimum width of a column that wraps. A narrower column would split a date.</summary>
     private const int MinWrapped = 10;
@@ -130,7 +130,7 @@ internal static class CommandOutputWriter
         for (; surplus > 0 && words.Length > 0; surplus--)
         {
             int widest = words.MaxBy(i => widths[i]);
-            if (widths[widest] <= Math.Max(MinCut, columns[widest].Length))
+            if (widths[widest] <= Math.Max(MinColumnWidth, columns[widest].Length))
                 break;
             widths[widest]--;
         }

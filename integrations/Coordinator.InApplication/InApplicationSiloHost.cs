@@ -38,7 +38,7 @@ internal sealed class InApplicationSiloHost(
     /// <summary>
     /// The time that is allowed for shutdown steps that need no database, such as notifying the other instances.
     /// </summary>
-    private static readonly TimeSpan LastTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FinalStepsTimeout = TimeSpan.FromSeconds(1);
 
     private readonly ILogger _log = loggers.CreateLogger(InstanceLogMessages.Category);
     private readonly CancellationTokenSource _stopping = new();
@@ -126,11 +126,11 @@ internal sealed class InApplicationSiloHost(
             if (await FindFaultAsync(cancellationToken) is { } fault)
             {
                 InstanceLogMessages.StopsWithoutDatabase(_log, fault);
-                await EndsWithinAsync(ending, LastTimeout, cancellationToken);
+                await EndsWithinAsync(ending, FinalStepsTimeout, cancellationToken);
                 return;
             }
             if (!isReported)
-                InstanceLogMessages.StillStops(_log);
+                InstanceLogMessages.StillStopping(_log);
         }
     }
 

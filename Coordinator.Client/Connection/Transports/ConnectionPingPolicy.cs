@@ -49,7 +49,7 @@ internal sealed class ConnectionPingPolicy(TimeSpan interval, TimeSpan timeout, 
     /// was paused. The client then restarts the ping timeout, because the response might have arrived during the pause
     /// and still be unread.
     /// </summary>
-    private static readonly TimeSpan MaxLate = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan MaxTickDelay = TimeSpan.FromMilliseconds(250);
 
     private readonly bool _isAsked = timeout != Timeout.InfiniteTimeSpan;
     private long _lastReceivedTicks = start.Ticks;
@@ -82,7 +82,7 @@ internal sealed class ConnectionPingPolicy(TimeSpan interval, TimeSpan timeout, 
     {
         if (interval <= TimeSpan.Zero)
             return (ConnectionPingAction.None, Timeout.InfiniteTimeSpan);
-        bool stoodStill = _checkDue != TimeSpan.MaxValue && now - _checkDue > MaxLate;
+        bool stoodStill = _checkDue != TimeSpan.MaxValue && now - _checkDue > MaxTickDelay;
         (ConnectionPingAction sign, TimeSpan wait) = _isAsked ? Ping(now, stoodStill) : Report(now);
         _checkDue = now + wait;
         return (sign, wait);

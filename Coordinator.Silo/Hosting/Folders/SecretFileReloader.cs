@@ -51,7 +51,7 @@ internal sealed class SecretFileReloader(CoordinatorOptions options, Action<Coor
                 }
                 _options = renewed;
                 take(renewed);
-                logger.SecretTaken(file.Path);
+                logger.SecretReloaded(file.Path);
             }
             catch (Exception e) when (e is StartupException or FormatException or IOException or UnauthorizedAccessException)
             {

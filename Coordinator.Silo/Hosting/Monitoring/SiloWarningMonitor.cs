@@ -38,7 +38,7 @@ internal sealed class SiloWarningMonitor(
     private readonly HashSet<int> _longWaits = [];
     private bool _hasClockSkew;
     private bool _mayAllAdminister;
-    private bool _isHeldBack;
+    private bool _isInGracePeriod;
     private string? _encryptsOtherwise;
     private string? _slowness;
     private IReadOnlyList<string> _outdated = [];
@@ -102,7 +102,7 @@ internal sealed class SiloWarningMonitor(
             found.Add(Warning("AllAdminister", "No access policy is enabled, so every authenticated caller can administer the cluster."));
         CheckSecretKeys(found);
         CheckVersions(found);
-        CheckHoldBack(found);
+        CheckGracePeriod(found);
         CheckClocks(found);
         CheckDatabase(found);
         CheckConfigurations(found);
@@ -166,7 +166,7 @@ internal sealed class SiloWarningMonitor(
             return;
         bool? mayAll = await host.CanEveryoneAdministerAsync(_stopping.Token);
         if (mayAll == true && !_mayAllAdminister)
-            logger.AllAdminister();
+            logger.NoAccessPolicy();
         _mayAllAdminister = mayAll ?? _mayAllAdminister;
     }
 
@@ -183,21 +183,21 @@ internal sealed class SiloWarningMonitor(
         _encryptsOtherwise = other;
     }
 
-    private void CheckHoldBack(List<SiloWarning> found)
+    private void CheckGracePeriod(List<SiloWarning> found)
     {
         (DateTimeOffset? locks, DateTimeOffset? leases) = Host?.GetGracePeriodEnds() ?? default;
         DateTimeOffset? until = new[] { locks, leases }.Max();
         if (until is { } ends && GracePeriodText.Of(locks, leases) is { } grace)
         {
             found.Add(Warning("GrantsHeldBack", $"{grace}"));
-            if (!_isHeldBack)
-                logger.GrantsHeldBack(ends, grace);
+            if (!_isInGracePeriod)
+                logger.GracePeriodActive(ends, grace);
         }
-        else if (_isHeldBack)
+        else if (_isInGracePeriod)
         {
-            logger.GrantsAgain();
+            logger.GracePeriodEnded();
         }
-        _isHeldBack = until is not null;
+        _isInGracePeriod = until is not null;
     }
 
     private void CheckDisk(string folder, List<SiloWarning> found)

@@ -50,7 +50,7 @@ internal sealed class SystemdStatusReporter(ISystemdNotifier notifier, ILogger l
         }
         catch (SocketException e)
         {
-            logger.ServiceManagerNotTold(e.Message);
+            logger.ServiceManagerNotNotified(e.Message);
         }
     }
 }

@@ -343,15 +343,15 @@ internal static class OptionsReader
         string? file = settings.Path("Restore:File");
         string floor = settings.Read(
             "Restore:Floor", "0", text => IsFloor(text) ? text : null, $"a whole number from 0 to {RestoredState.StartMax}");
-        bool hasHoldBack = settings.OptionalText("Restore:HoldBack") is not null;
-        TimeSpan holdBack = settings.Duration(
+        bool hasGracePeriod = settings.OptionalText("Restore:HoldBack") is not null;
+        TimeSpan gracePeriod = settings.Duration(
             "Restore:HoldBack", ClusterRestore.LongestHold, TimeSpan.Zero, ClusterRestore.LongestHold);
         if (file is not null)
         {
             return new RestoreOptions(
-                file, long.Parse(floor, CultureInfo.InvariantCulture), hasHoldBack ? holdBack : null);
+                file, long.Parse(floor, CultureInfo.InvariantCulture), hasGracePeriod ? gracePeriod : null);
         }
-        if (hasHoldBack || floor != "0")
+        if (hasGracePeriod || floor != "0")
             settings.AddProblem("Coordinator:Restore:Floor and Coordinator:Restore:HoldBack require Coordinator:Restore:File (--restore).");
         return null;
     }

@@ -153,15 +153,15 @@ internal sealed class ServerCertificate
             _logger.CertificateNameMismatch(NameMismatch, _options.File);
         DateTimeOffset begins = _current.TargetCertificate.NotBefore;
         if (begins > _time.GetUtcNow())
-            _logger.CertificateBegins(_options.File, begins);
+            _logger.CertificateNotYetValid(_options.File, begins);
         DateTimeOffset ends = _current.TargetCertificate.NotAfter;
         if (ends - _time.GetUtcNow() > ExpiryWarningPeriod)
         {
             _warnedAt = null;
-            _logger.CertificateTaken(_options.File, ends);
+            _logger.CertificateLoaded(_options.File, ends);
             return;
         }
         _warnedAt = _time.GetTimestamp();
-        _logger.CertificateEnds(_options.File, ends);
+        _logger.CertificateExpiring(_options.File, ends);
     }
 }

@@ -19,7 +19,7 @@ internal static class StorageFormatter
         $"write {write.Epoch}.{write.WriteSeq} of {write.Key}: {Of(write.HardState)}"
         + $"{(write.Entries.Count > 0 ? $" [{string.Join(' ', write.Entries.Select(Of))}]" : "")}"
         + $"{(write.Snapshot is { } pointer ? $", {Of(pointer)}" : "")}"
-        + $"{(write.Sightings is { } sightings ? $", seen [{string.Join(' ', sightings)}]" : "")}"
+        + $"{(write.Sightings is { } positions ? $", seen [{string.Join(' ', positions)}]" : "")}"
         + $"{(write.ReplaceLog ? ", log replaced" : "")}"
         + $"{(write.CompactThrough > 0 ? $", compacted through {write.CompactThrough}" : "")}";
 

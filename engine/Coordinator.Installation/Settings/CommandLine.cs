@@ -23,7 +23,7 @@ internal static class CommandLine
           --restore FILE|FOLDER     create a new cluster in empty databases from a snapshot file, or from a folder
                                     with one file per group; use the same value on all servers
           --floor N                 with --restore: minimum initial log index and revision
-          --hold-back TIME          with --restore: grace period without grants (default: {DefaultHoldBack})
+          --hold-back TIME          with --restore: grace period without grants (default: {DefaultGracePeriod})
           --Coordinator:NAME VALUE  set any option of the Coordinator section in appsettings.json
           --ConnectionStrings:Coordinator "Host=…"   use this PostgreSQL server instead of a private one
 
@@ -37,7 +37,7 @@ internal static class CommandLine
         {OperatorCommands.Commands}
         """;
 
-    private const string DefaultHoldBack = "1 day and 1 minute, the maximum hold time";
+    private const string DefaultGracePeriod = "1 day and 1 minute, the maximum hold time";
     private const string ConfigFile = "--config";
 
     public static readonly Dictionary<string, string> ShortNames = new(StringComparer.OrdinalIgnoreCase)

@@ -9,11 +9,11 @@ namespace Coordinator.Installation;
 /// the snapshot file itself.
 /// </param>
 /// <param name="Floor">The minimum initial log index and revision.</param>
-/// <param name="HoldBack">
+/// <param name="GracePeriod">
 /// The grace period after the restore, during which no locks are granted. If <see langword="null"/>, the grace period
 /// is the longest time for which a client of the original cluster can still use a lock.
 /// </param>
-internal sealed record RestoreOptions(string File, long Floor, TimeSpan? HoldBack)
+internal sealed record RestoreOptions(string File, long Floor, TimeSpan? GracePeriod)
 {
     private const string Pattern = "*.snapshot";
 
@@ -27,7 +27,7 @@ internal sealed record RestoreOptions(string File, long Floor, TimeSpan? HoldBac
     /// </exception>
     public ClusterRestore Open(int groups)
     {
-        ClusterRestore restore = new() { Files = [.. FilesIn(File).Select(OpenFile)], Floor = Floor, HoldBack = HoldBack };
+        ClusterRestore restore = new() { Files = [.. FilesIn(File).Select(OpenFile)], Floor = Floor, HoldBack = GracePeriod };
         return restore.Problem(groups) is { } problem
             ? throw new StartupException(ExitCode.BadSnapshot, $"Cannot restore {File}: {problem}.")
             : restore;

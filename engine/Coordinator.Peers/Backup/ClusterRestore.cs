@@ -39,7 +39,7 @@ public sealed record ClusterRestore
     /// </remarks>
     public static TimeSpan LongestHold => Contracts.Limits.TtlMax + Contracts.Limits.LockDelayMax;
 
-    internal long HoldBackUs => (long)(HoldBack ?? LongestHold).TotalMicroseconds;
+    internal long GracePeriodUs => (long)(HoldBack ?? LongestHold).TotalMicroseconds;
 
     /// <summary>
     /// Returns the reason why a cluster with the given number of groups cannot be restored from these files, or
@@ -87,7 +87,7 @@ public sealed record ClusterRestore
     private static long MicrosecondsOf(DateTimeOffset now) => now.ToUnixTimeMilliseconds() * 1000;
 
     internal CoordinationState Create(GroupMembership membership, long start, Term term) =>
-        RestoredState.Of(Files[membership.Group].State, membership, start, term, HoldBackUs);
+        RestoredState.Of(Files[membership.Group].State, membership, start, term, GracePeriodUs);
 
     private static bool Is(string? problem) => problem is not null;
 

@@ -25,7 +25,7 @@ internal sealed class ClusterBootstrapper(int groups, StateSettings state, Clust
         if (prepareMarkers)
             await PeerActivator.PrepareAsync(peers, database, marker, cancellationToken);
         await database.BootstrapAsync(clusterId, groups, peers, cancellationToken, SnapshotRestoreBootstrapper.OrderOf(restore)?.ToByteArray());
-        PeerHostLogMessages.ClusterFounded(log, clusterId, groups, peers.Count);
+        PeerHostLogMessages.ClusterBootstrapped(log, clusterId, groups, peers.Count);
         LogRestored(peers[0].SnapshotIndex);
         ClusterIdFile.Remember(marker, clusterId);
         return (clusterId, peers);

@@ -195,9 +195,9 @@ internal sealed partial class SiloBootstrapper(
         _stored = settled;
         _known = bootstrap;
         if (_isBootstrapper)
-            PeerHostLogMessages.ClusterFounded(log, clusterId, options.Groups, options.Groups * _silos.Length);
+            PeerHostLogMessages.ClusterBootstrapped(log, clusterId, options.Groups, options.Groups * _silos.Length);
 
-        PeerHostLogMessages.TookPart(log, clusterId, own.Count);
+        PeerHostLogMessages.JoinedCluster(log, clusterId, own.Count);
         _bootstrapper.LogRestored(bootstrap.Index);
         return await ReadAsync(cancellationToken);
     }
@@ -236,7 +236,7 @@ internal sealed partial class SiloBootstrapper(
     private void Wait(string why)
     {
         if (why != Waiting)
-            PeerHostLogMessages.FoundingWaits(log, why);
+            PeerHostLogMessages.WaitingForBootstrap(log, why);
         Waiting = why;
     }
 }

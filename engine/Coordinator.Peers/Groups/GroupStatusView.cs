@@ -33,8 +33,8 @@ internal sealed class GroupStatusView
             .OrderByDescending(fact => (PeerStatusMapper.Runs(fact), fact.AppliedIndex)).FirstOrDefault();
         Members = best is null ? [] : [.. best.Members];
         GroupFact? leader = facts.Where(PeerStatusMapper.Leads).MaxBy(fact => fact.Term);
-        HeldBackUntilMs = leader?.HeldBackUntilMs ?? 0;
-        LeasesHeldBackUntilMs = leader?.LeasesHeldBackUntilMs ?? 0;
+        GracePeriodEndMs = leader?.HeldBackUntilMs ?? 0;
+        LeaseGracePeriodEndMs = leader?.LeasesHeldBackUntilMs ?? 0;
         bool isLocalLater = local is { Service: ServiceState.Running, Leader.IsNone: false }
             && local.Term.Value >= (leader?.Term ?? 0);
         Leader = isLocalLater ? local!.Leader : new PeerId(leader?.PeerId ?? 0);
@@ -63,10 +63,10 @@ internal sealed class GroupStatusView
     /// The time at which the grace period after a restore ends, in Unix milliseconds. It is 0 if there is no grace
     /// period or no leader has reported its status.
     /// </summary>
-    public long HeldBackUntilMs { get; }
+    public long GracePeriodEndMs { get; }
 
-    /// <summary>The same as <see cref="HeldBackUntilMs"/>, but for leases.</summary>
-    public long LeasesHeldBackUntilMs { get; }
+    /// <summary>The same as <see cref="GracePeriodEndMs"/>, but for leases.</summary>
+    public long LeaseGracePeriodEndMs { get; }
 
     /// <summary>The group's feature level, or 0 if no reporting peer knows it.</summary>
     public int FeatureLevel => _facts.Select(fact => fact.FeatureLevel).DefaultIfEmpty().Max();

@@ -39,7 +39,7 @@ internal static class DataLossRecovery
     /// <param name="now">The latest time that the server or the database has reported.</param>
     /// <param name="reported">The period for which the holders of lost activations can remain active.</param>
     /// <exception cref="RecoveryException">The data was written by a newer version.</exception>
-    public static (IReadOnlyList<NewPeer> Peers, GracePeriod HoldBack) Create(
+    public static (IReadOnlyList<NewPeer> Peers, GracePeriod GracePeriod) Create(
         IReadOnlyList<LoadedPeer> peers, bool isUpgrade, DateTimeOffset now, GracePeriod reported = default)
     {
         // Use new storage IDs, so that the durability markers of the old storage no longer apply.

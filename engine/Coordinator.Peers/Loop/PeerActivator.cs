@@ -114,7 +114,7 @@ internal static class PeerActivator
         }
         catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
         {
-            PeerHostLogMessages.WitnessKept(log, storageId, problem);
+            PeerHostLogMessages.DurabilityMarkerNotDeleted(log, storageId, problem);
         }
     }
 

@@ -481,7 +481,7 @@ public sealed class PeerLoop : IAsyncDisposable
         }
 
         if (effects.WentBack is { } why && !IsToBeRenewed)
-            PeerHostLogMessages.StorageWentBack(_log, Key, why);
+            PeerHostLogMessages.StorageRolledBack(_log, Key, why);
     }
 
     private bool IsRollbackWarningDue() => _rollbackLoggedAt is not { } loggedAt || _time.GetElapsedTime(loggedAt) > RollbackLogInterval;

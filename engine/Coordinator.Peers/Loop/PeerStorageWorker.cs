@@ -246,7 +246,7 @@ internal sealed class PeerStorageWorker(
             }
             catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
             {
-                PeerHostLogMessages.WitnessNotWritten(log, key.ToString(), problem);
+                PeerHostLogMessages.DurabilityMarkerNotWritten(log, key.ToString(), problem);
                 await SingleThreadTaskCombinators.Delay(backoff.NextDelay(), _time, _stopping.Token).WhenEnded();
             }
         }
@@ -373,8 +373,8 @@ internal sealed class PeerStorageWorker(
                 return new PeerLoopInput.Replaced(superseded.Epoch);
             case ActivationResult.Missing:
                 return Missing();
-            case ActivationResult.WentBack wentBack:
-                return new PeerLoopInput.RolledBack($"The database was rolled back: {wentBack.Detail}.");
+            case ActivationResult.WentBack rolledBack:
+                return new PeerLoopInput.RolledBack($"The database was rolled back: {rolledBack.Detail}.");
             case ActivationResult.Corrupt corrupt:
                 return new PeerLoopInput.Halt(ServiceState.Quarantined, corrupt.Row);
             default:

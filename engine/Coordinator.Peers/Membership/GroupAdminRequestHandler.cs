@@ -20,7 +20,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
     /// How long to wait for up-to-date status reports from the other silos. The reports lag slightly, for example right
     /// after the last silo was upgraded.
     /// </summary>
-    private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan StatusReportTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan NewsInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly LeaderTransferRequester _transfer = group.TransferLeader(group.Host.LeaderTimeout);
@@ -129,7 +129,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
         while (group.View().FeatureLevel < level
             && UpgradeReadinessCheck.GetRejectionReason(level, group.Host.GetSupportedLevels(), group.ViewOthers()) is { } why)
         {
-            if (time.GetElapsedTime(startedAt) >= NewsTimeout)
+            if (time.GetElapsedTime(startedAt) >= StatusReportTimeout)
                 return Rejected(ErrorCode.MemberNotUpgraded, why);
             await SingleThreadTaskCombinators.Delay(NewsInterval, time, cancellationToken);
         }

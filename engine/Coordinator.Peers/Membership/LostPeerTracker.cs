@@ -14,7 +14,7 @@ internal sealed class LostPeerTracker(HostedGroup group, TimeProvider time)
     /// The minimum time for which a peer must appear lost before it counts as lost, because a silo's status reports can
     /// be out of date.
     /// </summary>
-    private static readonly TimeSpan MinSeen = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MinLostTime = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<PeerId, long> _since = [];
 
@@ -43,7 +43,7 @@ internal sealed class LostPeerTracker(HostedGroup group, TimeProvider time)
     }
 
     /// <summary>Returns whether the peer was definitely lost at the last update.</summary>
-    public bool IsLost(PeerId peer) => IsLostFor(peer, group.Host.IsAlone ? TimeSpan.Zero : MinSeen);
+    public bool IsLost(PeerId peer) => IsLostFor(peer, group.Host.IsAlone ? TimeSpan.Zero : MinLostTime);
 
     /// <summary>Returns the peer to replace now, or <see langword="null"/> if there is none.</summary>
     public PeerRecord? Next(GroupMembership membership, GroupStatusView view)

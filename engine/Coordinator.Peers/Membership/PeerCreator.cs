@@ -33,7 +33,7 @@ internal sealed class PeerCreator(IPeerStorageLocation location, ILogger log)
         }
         catch (Exception e) when (DatabaseConnectionPool.IsFault(e))
         {
-            PeerHostLogMessages.PeerNotMade(log, new PeerKey(location.Group, id), e);
+            PeerHostLogMessages.PeerNotCreated(log, new PeerKey(location.Group, id), e);
             return Rejected(
                 ErrorCode.OutcomeUnknown,
                 $"The database is unavailable ({location.Title}), and the peer may or may not have been created. It is safe to retry.");
@@ -102,7 +102,7 @@ internal sealed class PeerCreator(IPeerStorageLocation location, ILogger log)
     /// </summary>
     private async Task<PeerMade> TakeAsync(PeerAddition addition, CancellationToken cancellationToken)
     {
-        PeerHostLogMessages.PeerIsThere(log, addition.Key, addition.StorageId);
+        PeerHostLogMessages.PeerAlreadyExists(log, addition.Key, addition.StorageId);
         PeerAddition? earlier = (await location.Storage.ReadAdditionsAsync(location.Group, cancellationToken))
             .FirstOrDefault(one => one.Key == addition.Key && one.StorageId == addition.StorageId);
         if (earlier is null)

@@ -35,8 +35,8 @@ internal static class GroupStatusBuilder
             FeatureLevel = view.FeatureLevel,
             PossibleLevel = UpgradeReadinessCheck.PossibleLevel(view, silos),
             CanGoBack = view.CanGoBack,
-            HeldBackUntilMs = view.HeldBackUntilMs,
-            LeasesHeldBackUntilMs = view.LeasesHeldBackUntilMs,
+            HeldBackUntilMs = view.GracePeriodEndMs,
+            LeasesHeldBackUntilMs = view.LeaseGracePeriodEndMs,
             FailuresTolerated = GroupStatusView.FailuresTolerated((voters, caughtUp)),
             Voters = voters,
             VotersCaughtUp = caughtUp,
@@ -69,8 +69,8 @@ internal static class GroupStatusBuilder
             Upgrade = view.FeatureLevel == 0
                 ? null
                 : new UpgradeStatus(view.FeatureLevel, UpgradeReadinessCheck.PossibleLevel(view, silos), view.CanGoBack),
-            HeldBackUntil = TimeOf(view.HeldBackUntilMs),
-            LeasesHeldBackUntil = TimeOf(view.LeasesHeldBackUntilMs),
+            HeldBackUntil = TimeOf(view.GracePeriodEndMs),
+            LeasesHeldBackUntil = TimeOf(view.LeaseGracePeriodEndMs),
             Silos = others?.Describe() ?? [],
             Notice = notice,
         };

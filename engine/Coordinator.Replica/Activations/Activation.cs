@@ -16,7 +16,8 @@ internal sealed class Activation
     /// <param name="number">The sequence number of this activation within the replica.</param>
     /// <param name="snapshotToSend">Provides a snapshot when Raft needs to send one.</param>
     public Activation(
-        ReplicaOptions options, LoadedPeer loaded, CoordinationState state, AppliedEntryTerms appliedTerms, ObservedPeerPositions sightings, ulong number,
+        ReplicaOptions options, LoadedPeer loaded, CoordinationState state, AppliedEntryTerms appliedTerms, ObservedPeerPositions observedPositions,
+        ulong number,
         Func<Snapshot> snapshotToSend)
     {
         long applied = AppliedInLog(loaded, state.AppliedIndex, appliedTerms);
@@ -47,7 +48,7 @@ internal sealed class Activation
             StepDownOnRemoval = true,
             Seed = unchecked(options.Seed + (0x9E3779B97F4A7C15 * number)),
         });
-        Writes = new WritePipeline(loaded, Mirror, sightings, options);
+        Writes = new WritePipeline(loaded, Mirror, observedPositions, options);
         // The replicated state and the in-memory log now hold the snapshot data and the entries, so release the loaded
         // copies.
         Stored = loaded with { Entries = [], Snapshot = loaded.Snapshot with { Data = default } };

@@ -26,8 +26,8 @@ internal sealed class ObservedPeerPositions
 
     public void Load(IReadOnlyList<PeerSighting> stored)
     {
-        foreach (PeerSighting sighting in stored)
-            Record(sighting.Peer, sighting.Mark, 0);
+        foreach (PeerSighting observed in stored)
+            Record(observed.Peer, observed.Mark, 0);
         UnstoredSinceUs = null;
     }
 

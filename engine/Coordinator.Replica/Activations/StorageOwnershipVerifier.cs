@@ -62,13 +62,13 @@ internal sealed class StorageOwnershipVerifier(ReplicaContext replica, ReadIndex
     /// <summary>
     /// Delays a heartbeat response until the database confirms that this activation still owns the peer.
     /// </summary>
-    public void HoldBack(Envelope response) => _gate.Add(new ReadAwaitingEpochCheck(response, null));
+    public void DelayUntilConfirmed(Envelope response) => _gate.Add(new ReadAwaitingEpochCheck(response, null));
 
     /// <summary>
     /// Delays the leader's own confirmation of a ReadIndex round until the database confirms that this activation still
     /// owns the peer.
     /// </summary>
-    public void HoldBack(ReadIndexRound round) => _gate.Add(new ReadAwaitingEpochCheck(null, round));
+    public void DelayUntilConfirmed(ReadIndexRound round) => _gate.Add(new ReadAwaitingEpochCheck(null, round));
 
     /// <summary>
     /// Records that another peer sent a message addressed to a later activation of this peer, and schedules an epoch

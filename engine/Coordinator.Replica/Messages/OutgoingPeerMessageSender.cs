@@ -42,7 +42,7 @@ internal sealed class OutgoingPeerMessageSender(
             // response that confirms the read is sent only after the database confirms this activation's epoch (safety
             // rule 6).
             send.Add(envelopes.Of(message with { Context = default }) with { IsProvisional = true });
-            epochs.HoldBack(envelopes.Of(message));
+            epochs.DelayUntilConfirmed(envelopes.Of(message));
         }
         else if (message.Type == MessageType.Heartbeat && replica.IsLeader && stall.IsPastTransferTimeout())
         {
@@ -56,7 +56,7 @@ internal sealed class OutgoingPeerMessageSender(
         {
             // A quorum has confirmed this leader for a follower's read. Respond to the follower only after the database
             // confirms that this activation's epoch is current (safety rule 6).
-            epochs.HoldBack(envelopes.Of(message));
+            epochs.DelayUntilConfirmed(envelopes.Of(message));
         }
         else
         {

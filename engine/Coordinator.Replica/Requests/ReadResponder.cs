@@ -12,7 +12,7 @@ internal sealed class ReadResponder(
     ReplicaContext replica, ReadIndexBatcher rounds, StorageOwnershipVerifier epochs, LogTimeTracker time, ReplicaSnapshotManager snapshots,
     WatchResponder watches)
 {
-    private const int MaxBehind = 4_096;
+    private const int MaxWaitingReads = 4_096;
 
     private readonly List<ReadTicket> _taken = [];
 
@@ -68,7 +68,7 @@ internal sealed class ReadResponder(
         if (!raft.IsLeader)
             rounds.EpochConfirmed(round);
         else
-            epochs.HoldBack(round);
+            epochs.DelayUntilConfirmed(round);
 
         raft.ReadIndex(round.Context(replica.Key.Peer, replica.Stored.Epoch));
     }
@@ -179,7 +179,7 @@ internal sealed class ReadResponder(
     {
         if (!IsBehind(ticket.Query))
             Respond(ticket);
-        else if (_behind.Count < MaxBehind)
+        else if (_behind.Count < MaxWaitingReads)
             _behind.Add(ticket);
         else
             Reject(ticket, ErrorCode.ReplicaBehind);

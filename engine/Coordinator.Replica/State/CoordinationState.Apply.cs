@@ -311,7 +311,7 @@ public sealed partial class CoordinationState
             case Command.OperationOneofCase.ChangeJob:
                 return ChangeJob(command, context).ToApplyResult();
             case Command.OperationOneofCase.EndHoldBack:
-                return Recorded(Holdings.EndHoldBack(context), command, new AuditedChange("end-hold-back", ""), context).ToApplyResult();
+                return Recorded(Holdings.EndGracePeriod(context), command, new AuditedChange("end-hold-back", ""), context).ToApplyResult();
             case Command.OperationOneofCase.ReportClocks:
                 Holdings.CreditElapsedTime(command.ReportClocks, context.LogTimeUs);
                 return new ApplyResult(Nothing, 0);

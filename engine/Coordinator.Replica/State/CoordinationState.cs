@@ -127,8 +127,8 @@ public sealed partial class CoordinationState
     /// <inheritdoc cref="LockTable.HeldCount"/>
     public int HoldingCount => Holdings.HeldCount;
 
-    /// <inheritdoc cref="LockTable.HeldBackUntilUs"/>
-    public long HeldBackUntilUs => Holdings.HeldBackUntilUs;
+    /// <inheritdoc cref="LockTable.GracePeriodEndUs"/>
+    public long HeldBackUntilUs => Holdings.GracePeriodEndUs;
 
     /// <inheritdoc cref="LockTable.WaitingCount"/>
     public int WaitingCount => Holdings.WaitingCount;

@@ -56,7 +56,7 @@ public sealed record StateContents
             Leases = state.Holdings.Leases.Count,
             Waits = claims.Count(claim => !claim.IsHolding),
             CompactedRevision = state.Config.OldestRevision,
-            HeldBackUntilUs = Math.Max(state.Holdings.HeldBackUntilUs, state.Holdings.LeasesHeldBackUntilUs),
+            HeldBackUntilUs = Math.Max(state.Holdings.GracePeriodEndUs, state.Holdings.LeaseGracePeriodEndUs),
             LongestHoldUs = GracePeriod.Covering(state, isComplete: false).LongestUs,
             RemainingHoldUs = GracePeriod.Covering(state, isComplete: true).LongestUs,
         };

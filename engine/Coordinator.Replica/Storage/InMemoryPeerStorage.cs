@@ -19,7 +19,7 @@ internal class InMemoryPeerStorage
 
     public List<Entry> Log { get; init; } = [];
 
-    public IReadOnlyList<PeerSighting> Sightings { get; set; } = [];
+    public IReadOnlyList<PeerSighting> ObservedPositions { get; set; } = [];
 
     public SortedDictionary<(long Epoch, long Id), ReadOnlyMemory<byte>> Chunks { get; init; } = [];
 
@@ -29,7 +29,7 @@ internal class InMemoryPeerStorage
         Key, StorageId, Epoch, WriteSeq, HardState, new StoredSnapshot(Pointer, Chunks[(Pointer.Epoch, Pointer.Id)]),
         Log.ToArray())
     {
-        Sightings = Sightings,
+        Sightings = ObservedPositions,
     };
 
     /// <summary>
@@ -39,7 +39,7 @@ internal class InMemoryPeerStorage
     {
         WriteSeq = write.WriteSeq;
         HardState = write.HardState;
-        Sightings = write.Sightings ?? Sightings;
+        ObservedPositions = write.Sightings ?? ObservedPositions;
         if (write.Snapshot is { } pointer)
             Pointer = pointer;
         if (write.ReplaceLog)

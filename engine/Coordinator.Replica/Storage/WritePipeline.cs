@@ -11,7 +11,7 @@ namespace Coordinator.Replica;
 /// A message that depends on stored data is released only after all preceding data has been committed (safety rule 5).
 /// A vote, vote request or acknowledgment therefore never depends on state that a restart could lose.
 /// </remarks>
-internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, ObservedPeerPositions sightings, ReplicaOptions options)
+internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, ObservedPeerPositions observedPositions, ReplicaOptions options)
 {
     private readonly List<DeferredMessage> _deferred = [];
     private readonly List<DeferredMessage> _inFlightDeferred = [];
@@ -166,7 +166,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
             return null;
 
         bool isCommitIndexDue = WantedCommit() > _stored.Commit && nowUs - _commitChangedUs >= options.LazyCommitUs;
-        bool areObservedPositionsDue = sightings.UnstoredSinceUs is { } seenUs && nowUs - seenUs >= options.LazyCommitUs;
+        bool areObservedPositionsDue = observedPositions.UnstoredSinceUs is { } seenUs && nowUs - seenUs >= options.LazyCommitUs;
         bool isLazyWriteDue = isCommitIndexDue || areObservedPositionsDue;
         if (!MustWrite && !isLazyWriteDue && !CompactionDue)
             return null;
@@ -184,7 +184,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Obs
             ReplaceLog = _install is not null,
             CompactThrough = compactThrough,
             CompactedBytes = compactedBytes,
-            Sightings = sightings.TakeUnstored(),
+            Sightings = observedPositions.TakeUnstored(),
         };
         _inFlightEntries = _pending;
         _pending = [];

@@ -20,7 +20,7 @@ namespace Coordinator.Configuration.Provider;
 internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, IRolloutTarget, IDisposable
 {
     /// <summary>The maximum time for which consecutive changes are batched before the application sees them.</summary>
-    private static readonly TimeSpan MaxGathering = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MaxBatchDelay = TimeSpan.FromMilliseconds(200);
 
     /// <summary>The minimum timeout for reading from a copy of the state in memory, which has no outages.</summary>
     private static readonly TimeSpan MinStoredCopyTimeout = TimeSpan.FromMinutes(5);
@@ -371,7 +371,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                     affectsFlags |= updates.Current.Changes.Any(change => AffectsFlags(change.Key));
                     coming = updates.MoveNextAsync().AsTask();
                 }
-                while (coming is { IsCompletedSuccessfully: true, Result: true } && Stopwatch.GetElapsedTime(began) < MaxGathering);
+                while (coming is { IsCompletedSuccessfully: true, Result: true } && Stopwatch.GetElapsedTime(began) < MaxBatchDelay);
                 await RenewAsync(Math.Max(revision, _revision)).ConfigureAwait(false);
                 isChanged = isChanged || !before.IsSame((MergedSettings)Data);
             }

@@ -7,10 +7,10 @@ namespace Coordinator.Configuration.Provider;
 internal static class StartupSettingsReader
 {
     /// <summary>The maximum number of previous values of one key that are searched for a valid value.</summary>
-    private const int MaxFormer = 10;
+    private const int MaxPreviousValues = 10;
 
     /// <summary>The maximum total number of reads of previous values, across all keys with invalid values.</summary>
-    private const int MaxFormerReads = 100;
+    private const int MaxHistoryReads = 100;
 
     /// <summary>
     /// The fraction of the startup timeout that the linearizable read can use. The remaining time is for the fallback
@@ -90,7 +90,7 @@ internal static class StartupSettingsReader
             {
                 ConfigEntry? former = broken;
                 // Version 1 of a key has no previous value.
-                for (int back = 0; back < MaxFormer && former is { Version: not 1, ModifyRevision: > 1 } && reads < MaxFormerReads; back++, reads++)
+                for (int back = 0; back < MaxPreviousValues && former is { Version: not 1, ModifyRevision: > 1 } && reads < MaxHistoryReads; back++, reads++)
                 {
                     ReadOptions before = new() { Revision = former.ModifyRevision - 1, Consistency = ReadConsistency.Serializable };
                     former = await configuration.GetAsync(broken.Key, before, waitTimeout.Token).ConfigureAwait(false);

@@ -15,7 +15,7 @@ internal sealed class StartupWaitBudget
     /// The minimum time that a configuration source waits, even if the shared startup timeout is used up. This time is
     /// long enough to check whether the cluster is available again.
     /// </summary>
-    private static readonly TimeSpan MinLeft = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MinWait = TimeSpan.FromMilliseconds(100);
 
     private static readonly ConditionalWeakTable<IConfigurationBuilder, StartupWaitBudget> OfBuilders = [];
 
@@ -27,7 +27,7 @@ internal sealed class StartupWaitBudget
     public TimeSpan Left(string endpoints, TimeSpan timeout)
     {
         lock (_gate)
-            return timeout - _waited.GetValueOrDefault(endpoints) is var left && left > MinLeft ? left : MinLeft;
+            return timeout - _waited.GetValueOrDefault(endpoints) is var left && left > MinWait ? left : MinWait;
     }
 
     public void RecordFailedWait(string endpoints, TimeSpan time)

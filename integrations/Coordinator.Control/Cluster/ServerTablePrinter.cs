@@ -8,7 +8,7 @@ internal static class ServerTablePrinter
     /// <summary>
     /// The number of characters of a commit hash that are shown, which is enough to identify the commit.
     /// </summary>
-    private const int MaxCommit = 8;
+    private const int CommitHashLength = 8;
 
     public static void Write(JsonObject status)
     {
@@ -41,6 +41,6 @@ internal static class ServerTablePrinter
     public static string ProgramOf(JsonNode reported)
     {
         string[] parts = $"{reported["program"]}".Split('+', 2);
-        return parts is [var version, var commit] ? $"{version}+{commit[..Math.Min(MaxCommit, commit.Length)]}" : parts[0];
+        return parts is [var version, var commit] ? $"{version}+{commit[..Math.Min(CommitHashLength, commit.Length)]}" : parts[0];
     }
 }

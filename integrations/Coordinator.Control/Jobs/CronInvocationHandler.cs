@@ -25,7 +25,7 @@ internal sealed class CronInvocationHandler(
     /// If a run is still not due by the cluster's clock after this much waiting, coordctl warns that this machine's
     /// clock is ahead. Synchronized clocks never differ this much.
     /// </summary>
-    private static readonly TimeSpan MaxEarly = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan MaxClockLead = TimeSpan.FromMinutes(3);
 
     private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(30);
 
@@ -144,7 +144,7 @@ internal sealed class CronInvocationHandler(
         }
         catch (CoordinatorException e) when (e.Code == ErrorCode.RunNotDue)
         {
-            if (!_isReportedEarly && time.GetUtcNow() - _began > MaxEarly)
+            if (!_isReportedEarly && time.GetUtcNow() - _began > MaxClockLead)
             {
                 _isReportedEarly = true;
                 report($"{name}: the run for {scheduledFor:yyyy-MM-dd HH:mm} is not due yet by the cluster's clock, "

@@ -31,7 +31,7 @@ internal sealed class JobEventLogger(ILogger log)
         if (isNew && last is { Instance.Length: 0, Message.Length: > 0 })
             JobLog.Unknown(LogOf(state), state.Name, DueOf(state, last), NextOf(state, now));
         else if (isNew && state.IsEnded(last.Token))
-            JobLog.EndNotTold(LogOf(state), null, state.Name, DueOf(state, last), NextOf(state, now));
+            JobLog.OutcomeNotReported(LogOf(state), null, state.Name, DueOf(state, last), NextOf(state, now));
         else if (isNew && !state.HasRun(last.Token))
             _ = ReportLossAsync(jobs, state, now);
     }

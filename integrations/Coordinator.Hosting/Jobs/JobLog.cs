@@ -52,8 +52,8 @@ internal static partial class JobLog
 
     [LoggerMessage(4267, LogLevel.Error,
         "Job \"{Name}\" ended, but its outcome could not be reported to the cluster in time. "
-        + "The run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} counts as lost. {Next}")]
-    public static partial void EndNotTold(ILogger log, Exception? fault, string name, DateTimeOffset scheduledFor, string next);
+        + "The run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} counts as lost. {Next}", EventName = "EndNotTold")]
+    public static partial void OutcomeNotReported(ILogger log, Exception? fault, string name, DateTimeOffset scheduledFor, string next);
 
     [LoggerMessage(4268, LogLevel.Error,
         "Job \"{Name}\": it is unknown whether the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} took place, because the cluster was restored or its "

@@ -328,7 +328,7 @@ internal sealed class JobLoop(
         }
         catch (Exception e)
         {
-            JobLog.EndNotTold(log, e, state.Name, start.Run.ScheduledFor, "");
+            JobLog.OutcomeNotReported(log, e, state.Name, start.Run.ScheduledFor, "");
         }
         finally
         {

@@ -14,7 +14,7 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, ISupportsDeferred
     private static readonly TimeSpan BlockedRetryDelay = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan MaxTime = TimeSpan.FromDays(1);
     private static readonly TimeSpan MaxLimit = TimeSpan.FromDays(30);
-    private static readonly TimeSpan MaxSuccess = TimeSpan.FromDays(366);
+    private static readonly TimeSpan MaxSucceedsWithin = TimeSpan.FromDays(366);
 
     private string? _timeZone;
 
@@ -195,10 +195,10 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, ISupportsDeferred
             yield return $"{nameof(Retries)} is {Retries}, but must be from 0 to {MaxRetries}.";
         if (RetryDelay < TimeSpan.Zero || RetryDelay > MaxTime)
             yield return $"{nameof(RetryDelay)} is {DurationFormat.Of(RetryDelay)}, but must be from 0 to 1 day.";
-        if (SucceedsWithin <= TimeSpan.Zero || SucceedsWithin > MaxSuccess)
+        if (SucceedsWithin <= TimeSpan.Zero || SucceedsWithin > MaxSucceedsWithin)
         {
             yield return $"{nameof(SucceedsWithin)} is {DurationFormat.Of(SucceedsWithin.Value)}, "
-                + $"but must be greater than 0 and at most {MaxSuccess.Days} days.";
+                + $"but must be greater than 0 and at most {MaxSucceedsWithin.Days} days.";
         }
         if (LockDelay < TimeSpan.Zero || LockDelay > Limits.LockDelayMax)
             yield return $"{nameof(LockDelay)} is {DurationFormat.Of(LockDelay)}, but must be from 0 to 1 minute.";

@@ -22,7 +22,7 @@ ISimulatedClientPlatform
 
     // Whether network messages are being buffered instead of delivered. After a pause, they stay buffered until CatchUp
     // is called.
-    private bool _isHeldBack;
+    private bool _isBuffering;
     private int _running;
 
     public override TimeZoneInfo LocalTimeZone => time.LocalTimeZone;
@@ -39,7 +39,7 @@ ISimulatedClientPlatform
         get
         {
             lock (_gate)
-                return IsIsolated || _isHeldBack;
+                return IsIsolated || _isBuffering;
         }
     }
 
@@ -267,7 +267,7 @@ ISimulatedClientPlatform
         lock (_gate)
         {
             sockets = [.. _sockets];
-            isApart = _isHeldBack = IsIsolated;
+            isApart = _isBuffering = IsIsolated;
         }
         foreach (MemorySocket socket in sockets)
             socket.Hold(isApart);

@@ -20,7 +20,7 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
     /// When a test skips time, gaps between timers up to this length are not skipped. They pass normally, for the
     /// cluster as well as for application code.
     /// </summary>
-    private static readonly TimeSpan MaxWhole = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxUnskippedGap = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan QueueTimeout = TimeSpan.FromSeconds(1);
 
@@ -158,7 +158,7 @@ internal sealed class SimulatedTimeDriver(SimulatedTimeProvider time, TestActivi
             DateTimeOffset next = time.NextDue(isApplications: true) is { } due && due < end ? due : end;
             // Skip only long gaps. Code that waits on a short timer might be waiting for the cluster, so let a short
             // gap pass for the cluster too.
-            if (next - now > MaxWhole)
+            if (next - now > MaxUnskippedGap)
                 time.Skip(next - now);
             else
                 Advance(next > now ? next - now : TimeSpan.Zero, settle);

@@ -175,16 +175,16 @@ internal sealed class SimulatedJobHost(SimulatedWorld world, long periodMs, long
                 return;
             if (IsUndecided(response.Result.Error))
             {
-                world.Events.After(random.Between(10_000, 200_000), () => RetryDelay(attempt, command, responded));
+                world.Events.After(random.Between(10_000, 200_000), () => Retry(attempt, command, responded));
                 return;
             }
             _open = null;
             responded(response);
         });
-        world.Events.After(TimeoutUs, () => RetryDelay(attempt, command, responded));
+        world.Events.After(TimeoutUs, () => Retry(attempt, command, responded));
     }
 
-    private void RetryDelay(int attempt, Command command, Action<CommandAnswer> responded)
+    private void Retry(int attempt, Command command, Action<CommandAnswer> responded)
     {
         if (attempt == _attempt && _open == command && !_hasLeft)
             Ask(command, responded);

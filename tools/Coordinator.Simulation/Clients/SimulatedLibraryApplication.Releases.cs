@@ -21,11 +21,11 @@ internal sealed partial class SimulatedLibraryApplication
             if (release.Unconfirmed is not null)
                 Invariants.OrderedReleaseReturned(this, release.Frame!.Command);
             if (isOrdered && holding.Name.StartsWith("lock/", StringComparison.Ordinal) && random.Chance(0.6))
-                Later(random.Skewed(1, 200_000), () => PollInterval(holding.Name));
+                Later(random.Skewed(1, 200_000), () => AcquireOrRead(holding.Name));
         });
     }
 
-    private void PollInterval(string name)
+    private void AcquireOrRead(string name)
     {
         if (random.Chance(0.5))
             Acquire(name);

@@ -70,6 +70,6 @@ internal sealed partial class SingleFaultInjector
     /// </summary>
     private bool Sees(SimulatedPeer other, SimulatedPeer peer) =>
         peer.Database.FindInBackup(peer.Key) is { } backup && other.Database != peer.Database && IsVoter(other)
-        && other.Database.Find(other.Key)!.Sightings.Any(sighting =>
-            sighting.Peer == peer.Id && sighting.Mark.StorageId == backup.StorageId && sighting.Mark.WriteSeq > backup.WriteSeq);
+        && other.Database.Find(other.Key)!.ObservedPositions.Any(observed =>
+            observed.Peer == peer.Id && observed.Mark.StorageId == backup.StorageId && observed.Mark.WriteSeq > backup.WriteSeq);
 }

@@ -6,16 +6,16 @@ namespace Coordinator.Simulation.Storage;
 internal sealed partial class SimulatedDatabase
 {
     /// <summary>Takes over the peer from its current activation, if any (safety rule 2).</summary>
-    public void Activate(PeerKey key, Action<StorageActivationResult> response) => Send(
-        response, new StorageActivationResult.Unavailable(), reply => WhenUnlocked(key, () => TakeOver(key, reply), reply));
+    public void Activate(PeerKey key, Action<StorageActivationResult> respond) => Send(
+        respond, new StorageActivationResult.Unavailable(), reply => WhenUnlocked(key, () => TakeOver(key, reply), reply));
 
     /// <summary>Reactivates the peer after a write that is not known to have committed (safety rule 4).</summary>
     /// <param name="mark">A unique value that identifies this attempt.</param>
     /// <param name="earlier">The values that identify the earlier attempts that received no response.</param>
     public void Reactivate(
         PeerKey key, long epoch, long acknowledgedWriteSeq, long mark, IReadOnlyList<long> earlier,
-        Action<StorageActivationResult> response) => Send(
-            response, new StorageActivationResult.Unavailable(),
+        Action<StorageActivationResult> respond) => Send(
+            respond, new StorageActivationResult.Unavailable(),
             reply =>
             {
                 void Execute() => TakeBack(key, epoch, acknowledgedWriteSeq, mark, earlier, reply);
@@ -28,18 +28,18 @@ internal sealed partial class SimulatedDatabase
             });
 
     /// <summary>Reads the last committed epoch of the row (safety rule 6).</summary>
-    public void ReadEpoch(PeerKey key, Action<(bool IsAvailable, long? Epoch)> response) => Send(
-        response, (false, null), reply => reply((true, Find(key)?.Epoch)),
+    public void ReadEpoch(PeerKey key, Action<(bool IsAvailable, long? Epoch)> respond) => Send(
+        respond, (false, null), reply => reply((true, Find(key)?.Epoch)),
         CoverageEvent.EpochReadFailed);
 
     /// <summary>Writes snapshot chunks without checking the epoch in the peer's row (safety rule 8).</summary>
     /// <param name="chunks">The chunks, which are produced lazily as they are written.</param>
-    /// <param name="response">
+    /// <param name="respond">
     /// Receives the total size in bytes, or <see langword="null"/> if the chunks might not have been written.
     /// </param>
     public void WriteChunks(
-        PeerKey key, long epoch, long id, IEnumerable<ReadOnlyMemory<byte>> chunks, Action<long?> response) => Send(
-        response, null,
+        PeerKey key, long epoch, long id, IEnumerable<ReadOnlyMemory<byte>> chunks, Action<long?> respond) => Send(
+        respond, null,
         reply =>
         {
             byte[] data = [.. chunks.SelectMany(chunk => chunk.ToArray())];
@@ -64,7 +64,7 @@ internal sealed partial class SimulatedDatabase
     }
 
     /// <summary>Sends a standalone request that executes at most once and whose response can be lost.</summary>
-    private void Send<T>(Action<T> response, T unavailable, Action<Action<T>> execute, CoverageEvent lost = CoverageEvent.ActivationAnswerLost)
+    private void Send<T>(Action<T> respond, T unavailable, Action<Action<T>> execute, CoverageEvent lost = CoverageEvent.ActivationAnswerLost)
     {
         long generation = _generation;
         bool isLost = random.Chance(Faults.ResponseLostChance);
@@ -73,7 +73,7 @@ internal sealed partial class SimulatedDatabase
         {
             if (isLost)
                 happenings.Count(lost);
-            Later(Delay(), () => response(unavailable));
+            Later(Delay(), () => respond(unavailable));
         }
         if (!isExecuted)
             return;
@@ -82,13 +82,13 @@ internal sealed partial class SimulatedDatabase
             if (generation != _generation || !IsUp)
             {
                 if (!isLost)
-                    Later(Delay(), () => response(unavailable));
+                    Later(Delay(), () => respond(unavailable));
                 return;
             }
             execute(reply =>
             {
                 if (!isLost)
-                    Later(Delay(), () => response(reply));
+                    Later(Delay(), () => respond(reply));
             });
         });
     }
@@ -138,12 +138,12 @@ internal sealed partial class SimulatedDatabase
             return;
         }
         bool isMine = IsMine(row, epoch, earlier);
-        bool wentBack = row.Epoch < epoch || row.WriteSeq < acknowledgedWriteSeq;
-        if (wentBack && !Plants.ReactivationIgnoresRollback)
+        bool isRolledBack = row.Epoch < epoch || row.WriteSeq < acknowledgedWriteSeq;
+        if (isRolledBack && !Plants.ReactivationIgnoresRollback)
             reply(new StorageActivationResult.RolledBack($"{row.Epoch}.{row.WriteSeq} is stored, {epoch}.{acknowledgedWriteSeq} was acknowledged"));
         else if (Plants.ReactivationOnlyLooks && isMine)
             Load(key, row.Epoch, reply);
-        else if (isMine || wentBack)
+        else if (isMine || isRolledBack)
             Take(row, mark, reply);
         else
             reply(new StorageActivationResult.Superseded(row.Epoch));

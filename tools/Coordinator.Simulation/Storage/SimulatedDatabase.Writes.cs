@@ -14,12 +14,12 @@ internal sealed partial class SimulatedDatabase
         UnknownLate,
     }
 
-    public void Write(PeerWrite write, Action<WriteOutcome> response)
+    public void Write(PeerWrite write, Action<WriteOutcome> reply)
     {
         if (SimulatedWriteValidator.Problem(write) is { } problem)
             throw new InvariantViolationException("well-formed writes", $"write {write.WriteSeq} of peer {write.Key}: {problem}");
         if (Plants.AcknowledgesEarly)
-            Respond(response, WriteOutcome.Committed, 0);
+            Respond(reply, WriteOutcome.Committed, 0);
         bool losesTailReplacement = ReplacesTail(write) && random.Chance(Faults.TailReplacementLostChance);
         PlannedWriteOutcome fate = !IsUp ? PlannedWriteOutcome.Failed : losesTailReplacement ? PlannedWriteOutcome.UnknownNotExecuted : DrawFate();
         long sentDelay = losesTailReplacement ? random.Between(50_000, 2_000_000) : Delay();
@@ -30,24 +30,24 @@ internal sealed partial class SimulatedDatabase
         {
             case PlannedWriteOutcome.Failed:
                 happenings.Count(CoverageEvent.WriteFailed);
-                Respond(response, WriteOutcome.Failed, sentDelay);
+                Respond(reply, WriteOutcome.Failed, sentDelay);
                 break;
             case PlannedWriteOutcome.UnknownNotExecuted:
                 happenings.Count(CoverageEvent.WriteUnknownNotExecuted);
-                Respond(response, WriteOutcome.Unknown, sentDelay);
+                Respond(reply, WriteOutcome.Unknown, sentDelay);
                 break;
             case PlannedWriteOutcome.UnknownLate:
                 happenings.Count(CoverageEvent.WriteUnknownLate);
-                Respond(response, WriteOutcome.Unknown, sentDelay);
+                Respond(reply, WriteOutcome.Unknown, sentDelay);
                 // The write stays in a server buffer and executes after its client has given up.
                 Later(sentDelay + random.Skewed(Faults.LateMinUs, Faults.LateMaxUs), () => Begin(write, generation, LateOutcome));
                 break;
             case PlannedWriteOutcome.UnknownExecuted:
                 happenings.Count(CoverageEvent.WriteUnknownExecuted);
-                Later(sentDelay, () => Begin(write, generation, _ => Respond(response, WriteOutcome.Unknown, Delay())));
+                Later(sentDelay, () => Begin(write, generation, _ => Respond(reply, WriteOutcome.Unknown, Delay())));
                 break;
             default:
-                Later(sentDelay, () => Begin(write, generation, outcome => Respond(response, outcome, Delay())));
+                Later(sentDelay, () => Begin(write, generation, outcome => Respond(reply, outcome, Delay())));
                 break;
         }
     }
@@ -137,9 +137,9 @@ internal sealed partial class SimulatedDatabase
         ? row.Epoch == write.Epoch
         : SimulatedFencedWrite.Admits(row, write);
 
-    private void Respond(Action<WriteOutcome> response, WriteOutcome outcome, long delayUs)
+    private void Respond(Action<WriteOutcome> reply, WriteOutcome outcome, long delayUs)
     {
         WriteOutcome reported = Plants.UnknownIsCommitted && outcome == WriteOutcome.Unknown ? WriteOutcome.Committed : outcome;
-        Later(delayUs, () => response(reported));
+        Later(delayUs, () => reply(reported));
     }
 }

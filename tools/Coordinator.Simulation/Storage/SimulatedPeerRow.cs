@@ -45,7 +45,7 @@ internal sealed class SimulatedPeerRow : InMemoryPeerStorage
             HardState = HardState,
             Pointer = Pointer,
             Log = [.. Log],
-            Sightings = Sightings,
+            ObservedPositions = ObservedPositions,
             IsDamaged = IsDamaged,
         };
         foreach ((var key, ReadOnlyMemory<byte> data) in Chunks)

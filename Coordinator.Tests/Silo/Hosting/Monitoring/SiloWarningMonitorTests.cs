@@ -17,8 +17,8 @@ public sealed class SiloWarningMonitorTests : IDisposable
     private const int DiskNotSeen = 1043;
     private const int AllAdminister = 1045;
     private const int SecretKeyMissing = 1046;
-    private const int GrantsHeldBack = 1047;
-    private const int GrantsAgain = 1048;
+    private const int GracePeriodActive = 1047;
+    private const int GracePeriodEnded = 1048;
     private const int Deadlock = 1049;
     private const int LongWait = 1053;
     private const int CertificateLoaded = 1011;
@@ -198,7 +198,7 @@ public sealed class SiloWarningMonitorTests : IDisposable
     [Fact]
     public async Task The_restore_grace_period_warning_appears_as_soon_as_the_silo_starts_serving()
     {
-        HttpMemoryGateway group = new() { HeldBackUntil = DateTimeOffset.UtcNow.AddDays(1) };
+        HttpMemoryGateway group = new() { GracePeriodEnd = DateTimeOffset.UtcNow.AddDays(1) };
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
         // Disposing the monitor waits for any check in progress.
@@ -211,14 +211,14 @@ public sealed class SiloWarningMonitorTests : IDisposable
                 await Task.Delay(10);
         }
         Assert.Equal("GrantsHeldBack", Assert.Single(warnings.All).Code);
-        Assert.Equal(1, _events[GrantsHeldBack]);
+        Assert.Equal(1, _events[GracePeriodActive]);
 
         await using SiloWarningMonitor later = new([], null, warnings, log, _time) { Host = new HostOf(group) };
         later.Check();
-        group.HeldBackUntil = null;
+        group.GracePeriodEnd = null;
         later.Check();
         Assert.Empty(warnings.All);
-        Assert.Equal(1, _events[GrantsAgain]);
+        Assert.Equal(1, _events[GracePeriodEnded]);
     }
 
     [Fact]

@@ -173,7 +173,7 @@ internal sealed class FastLogAppendStatements(NpgsqlConnection connection, bool 
         Set(parameters, 7, RowChecksums.State(write.Key, write.WriteSeq, write.HardState));
         Set(parameters, 8, lastIndex);
         Set(parameters, 9, RowChecksums.Log(write.Key, lastIndex));
-        Set(parameters, 10, write.Sightings is { } sightings ? ObservedPeerPositionsCodec.Encode(write.Key, sightings) : null);
+        Set(parameters, 10, write.Sightings is { } positions ? ObservedPeerPositionsCodec.Encode(write.Key, positions) : null);
         Set(parameters, 11, write.Entries.Count);
     }
 

@@ -16,7 +16,7 @@ internal static class LogTableSelector
     /// An upper bound on the size of one peer's log. The value exceeds the size of the log that a leader retains for a
     /// lagging follower, including PostgreSQL's page overhead.
     /// </summary>
-    private const long MaxBytesOfOnePeer = 4L << 30;
+    private const long MaxBytesPerPeer = 4L << 30;
 
     // Query pg_class directly. The to_regclass function can return a cached result from before the peer's row was
     // locked.
@@ -49,6 +49,6 @@ internal static class LogTableSelector
             WHERE relname IN ('log', 'log_batch') AND relnamespace = to_regnamespace('coordinator')
             """,
             connection);
-        return Math.Min((long)(await command.ExecuteScalarAsync())!, MaxBytesOfOnePeer);
+        return Math.Min((long)(await command.ExecuteScalarAsync())!, MaxBytesPerPeer);
     }
 }

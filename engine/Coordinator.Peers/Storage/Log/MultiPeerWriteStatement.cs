@@ -300,7 +300,7 @@ internal sealed class MultiPeerWriteStatement : IDisposable
             .Add(batch.SnapshotIds).Add(batch.SnapshotIndexes).Add(batch.SnapshotTerms).Add(batch.SnapshotChunkCounts)
             .Add(batch.SnapshotBytes).Add(batch.SnapshotChecksums)
             .Add(batch.EntryWrites).Add(batch.EntryIndexes).Add(batch.EntryTerms).Add(batch.EntryTypes)
-            .Add(batch.EntryStamps).Add(batch.EntryData).Add(batch.EntryChecksums).Add(batch.Sightings)
+            .Add(batch.EntryStamps).Add(batch.EntryData).Add(batch.EntryChecksums).Add(batch.ObservedPositions)
             .Add(batch.Writes.Select(_logRanges.DroppedBefore).ToArray());
         if (_hasBatches)
         {

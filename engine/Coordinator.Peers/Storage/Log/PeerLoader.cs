@@ -40,7 +40,7 @@ internal static class PeerLoader
                 key, row.StorageId, row.Epoch, row.WriteSeq, row.HardState, new StoredSnapshot(row.Snapshot, snapshot),
                 entries)
             {
-                Sightings = row.Sightings,
+                Sightings = row.ObservedPositions,
                 Moment = moment with { Origin = origin },
                 DatabaseStart = databaseStart,
             });

@@ -35,7 +35,7 @@ internal sealed class WriteBatch
         SnapshotChunkCounts = Column(w => w.Snapshot?.Chunks);
         SnapshotBytes = Column(w => w.Snapshot?.Bytes);
         SnapshotChecksums = Column(w => w.Snapshot is { } s ? RowChecksums.Snapshot(w.Key, s) : (int?)null);
-        Sightings = Column(w => w.Sightings is { } s ? ObservedPeerPositionsCodec.Encode(w.Key, s) : null);
+        ObservedPositions = Column(w => w.Sightings is { } s ? ObservedPeerPositionsCodec.Encode(w.Key, s) : null);
 
         bool[] packed = Column(isPacked);
         Packed = [.. writes.SelectMany((write, i) => (packed[i] ? LogEntryBatchRow.Pack(write) : []).Select(batch => (i + 1, batch)))];
@@ -79,7 +79,7 @@ internal sealed class WriteBatch
     /// For each write, the encoded list of the latest writes that the other peers have reported, or
     /// <see langword="null"/> if the list is unchanged.
     /// </summary>
-    public byte[]?[] Sightings { get; }
+    public byte[]?[] ObservedPositions { get; }
 
     /// <summary>The one-based number of the write that each entry belongs to.</summary>
     public int[] EntryWrites { get; }

@@ -42,7 +42,7 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
         }
         catch (CorruptRowException problem)
         {
-            PeerHostLogMessages.WitnessNotRead(log, key.ToString(), problem);
+            PeerHostLogMessages.DurabilityMarkerNotRead(log, key.ToString(), problem);
             return new MarkerReading(storageId, marker, null, recovery);
         }
         catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
@@ -102,7 +102,7 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
             }
             catch (InaccessibleMarkerException problem)
             {
-                PeerHostLogMessages.WitnessNotRead(log, key.ToString(), problem);
+                PeerHostLogMessages.DurabilityMarkerNotRead(log, key.ToString(), problem);
             }
         }
         // Check this last. A recovery deletes the old markers, and a peer without a marker counts as verified.

@@ -103,7 +103,7 @@ internal sealed class StorageTrust
                 }
                 catch (Exception e) when (e is IOException or UnauthorizedAccessException)
                 {
-                    PeerHostLogMessages.WitnessKept(log, mark.StorageId, e);
+                    PeerHostLogMessages.DurabilityMarkerNotDeleted(log, mark.StorageId, e);
                 }
 
                 _peers[(key, mark.StorageId)] = new TrustedPeer(found.Moment, mark.WriteSeq, WriteSeqInFile(folder, mark.StorageId));

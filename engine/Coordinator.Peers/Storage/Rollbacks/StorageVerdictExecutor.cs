@@ -188,11 +188,11 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
             else if (result is not (null or ActivationResult.Corrupt))
                 return;
         }
-        var (renewed, holdBack) = DataLossRecovery.Create(peers, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken), reported ?? default);
+        var (renewed, gracePeriod) = DataLossRecovery.Create(peers, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken), reported ?? default);
         await PeerActivator.PrepareAsync(renewed, database, options, cancellationToken);
         bool isRecovered = await database.RenewPeersAsync(loaded.Key, peers, renewed, cancellationToken);
         if (isRecovered)
-            PeerHostLogMessages.StorageRenewed(log, why, holdBack, time.GetUtcNow());
+            PeerHostLogMessages.StorageRenewed(log, why, gracePeriod, time.GetUtcNow());
         foreach (NewPeer peer in renewed)
         {
             Guid obsolete = isRecovered ? peers.First(old => old.Key == peer.Key).StorageId : peer.StorageId;

@@ -13,22 +13,22 @@ namespace Coordinator.Peers.Storage;
 internal static class ObservedPeerPositionsCodec
 {
     private const int IdBytes = 16;
-    private const int SightingBytes = (3 * sizeof(long)) + IdBytes;
+    private const int PositionBytes = (3 * sizeof(long)) + IdBytes;
 
-    public static byte[] Encode(PeerKey key, IReadOnlyList<PeerSighting> sightings)
+    public static byte[] Encode(PeerKey key, IReadOnlyList<PeerSighting> positions)
     {
-        byte[] bytes = new byte[(sightings.Count * SightingBytes) + sizeof(int)];
+        byte[] bytes = new byte[(positions.Count * PositionBytes) + sizeof(int)];
         Span<byte> rest = bytes;
-        foreach ((PeerId peer, StorageMark mark) in sightings)
+        foreach ((PeerId peer, StorageMark mark) in positions)
         {
             BinaryPrimitives.WriteInt64BigEndian(rest, peer.Value);
             mark.StorageId.TryWriteBytes(rest[sizeof(long)..], bigEndian: true, out _);
             BinaryPrimitives.WriteInt64BigEndian(rest[(sizeof(long) + IdBytes)..], mark.Epoch);
             BinaryPrimitives.WriteInt64BigEndian(rest[((2 * sizeof(long)) + IdBytes)..], mark.WriteSeq);
-            rest = rest[SightingBytes..];
+            rest = rest[PositionBytes..];
         }
 
-        BinaryPrimitives.WriteInt32BigEndian(rest, RowChecksums.Sightings(key, bytes.AsSpan(..^sizeof(int))));
+        BinaryPrimitives.WriteInt32BigEndian(rest, RowChecksums.ObservedPositions(key, bytes.AsSpan(..^sizeof(int))));
         return bytes;
     }
 
@@ -46,17 +46,17 @@ internal static class ObservedPeerPositionsCodec
         }
 
         int length = bytes.Length - sizeof(int);
-        if (length < 0 || length % SightingBytes != 0
-            || BinaryPrimitives.ReadInt32BigEndian(bytes[length..]) != RowChecksums.Sightings(key, bytes[..length]))
+        if (length < 0 || length % PositionBytes != 0
+            || BinaryPrimitives.ReadInt32BigEndian(bytes[length..]) != RowChecksums.ObservedPositions(key, bytes[..length]))
         {
             throw new CorruptRowException($"table peer, peer {key}: checksum mismatch in sightings");
         }
 
-        var sightings = new PeerSighting[length / SightingBytes];
-        for (int i = 0; i < sightings.Length; i++)
+        var positions = new PeerSighting[length / PositionBytes];
+        for (int i = 0; i < positions.Length; i++)
         {
-            ReadOnlySpan<byte> one = bytes[(i * SightingBytes)..];
-            sightings[i] = new PeerSighting(
+            ReadOnlySpan<byte> one = bytes[(i * PositionBytes)..];
+            positions[i] = new PeerSighting(
                 new PeerId(BinaryPrimitives.ReadInt64BigEndian(one)),
                 new StorageMark(
                     new Guid(one.Slice(sizeof(long), IdBytes), bigEndian: true),
@@ -64,6 +64,6 @@ internal static class ObservedPeerPositionsCodec
                     BinaryPrimitives.ReadInt64BigEndian(one[((2 * sizeof(long)) + IdBytes)..])));
         }
 
-        return sightings;
+        return positions;
     }
 }

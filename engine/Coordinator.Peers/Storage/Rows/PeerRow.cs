@@ -14,7 +14,7 @@ internal sealed record PeerRow(
     HardState HardState,
     long LastIndex,
     SnapshotPointer Snapshot,
-    IReadOnlyList<PeerSighting> Sightings)
+    IReadOnlyList<PeerSighting> ObservedPositions)
 {
     /// <summary>Reads and verifies a peer's row.</summary>
     /// <returns><see langword="null"/> if the row does not exist.</returns>

@@ -60,9 +60,9 @@ internal enum ChecksummedRowKind : byte
     SnapshotChunk = 7,
     PeerAddition = 8,
     Silo = 9,
-    Sightings = 10,
-    WitnessFile = 11,
-    WitnessMark = 12,
+    ObservedPositions = 10,
+    DurabilityMarkerFile = 11,
+    DurabilityMarkerRow = 12,
     Restored = 13,
-    WitnessVerdict = 14,
+    DurabilityMarkerVerdict = 14,
 }

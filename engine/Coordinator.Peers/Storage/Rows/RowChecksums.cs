@@ -32,8 +32,8 @@ internal static class RowChecksums
     public static int Chunk(PeerKey key, long epoch, long snapshotId, int chunk, ReadOnlySpan<byte> data) =>
         Of(ChecksummedRowKind.SnapshotChunk, key).Add(epoch).Add(snapshotId).Add(chunk).Add(data).Value;
 
-    public static int Sightings(PeerKey key, ReadOnlySpan<byte> sightings) =>
-        Of(ChecksummedRowKind.Sightings, key).Add(sightings).Value;
+    public static int ObservedPositions(PeerKey key, ReadOnlySpan<byte> positions) =>
+        Of(ChecksummedRowKind.ObservedPositions, key).Add(positions).Value;
 
     /// <summary>
     /// Computes the checksum of a row of the <c>peer_addition</c> table. <c>Replaces</c> is included only if it is set,

@@ -11,17 +11,17 @@ namespace Coordinator.Replica.State;
 internal static class JobRestorer
 {
     /// <summary>Copies the jobs and their failures, without followers. A run in progress counts as lost.</summary>
-    /// <param name="heldBackUntilUs">The log time at which the grace period after the restore ends.</param>
+    /// <param name="gracePeriodEndUs">The log time at which the grace period after the restore ends.</param>
     /// <param name="lostUntilMs">
     /// A Unix time at or after the restore, or <see langword="null"/> if no log entry was lost.
     /// </param>
-    public static void Copy(CoordinationState saved, JobTable jobs, long heldBackUntilUs, long? lostUntilMs)
+    public static void Copy(CoordinationState saved, JobTable jobs, long gracePeriodEndUs, long? lostUntilMs)
     {
         jobs.Failures.CopyFrom(saved.Jobs.Failures);
         List<string> dropped = [];
         foreach (Job before in saved.Jobs.ByName.All())
         {
-            Job job = Of(before, saved.FeatureLevel, heldBackUntilUs, lostUntilMs);
+            Job job = Of(before, saved.FeatureLevel, gracePeriodEndUs, lostUntilMs);
             jobs.Restore(job);
             if (before.Run is not null && saved.FeatureLevel >= FeatureLevels.JobFailures)
                 dropped.AddRange(jobs.Failures.Add(job.Name, job.Past[^1], saved.LogTimeUs, exceptionType: "", stackTrace: ""));
@@ -31,7 +31,7 @@ internal static class JobRestorer
             jobs.CountDropped(dropped, saved.LogTimeUs);
     }
 
-    private static Job Of(Job before, int level, long heldBackUntilUs, long? lostUntilMs)
+    private static Job Of(Job before, int level, long gracePeriodEndUs, long? lostUntilMs)
     {
         var job = new Job(before.Id, before.Name)
         {
@@ -46,7 +46,7 @@ internal static class JobRestorer
             LastUsedUs = before.LastUsedUs,
             ChangedIndex = before.ChangedIndex,
             DroppedFailures = before.DroppedFailures,
-            DueUs = EntryApplyContext.After(heldBackUntilUs, JobTable.ReturnUs),
+            DueUs = EntryApplyContext.After(gracePeriodEndUs, JobTable.ReturnUs),
         };
         foreach (TimeRange started in before.Started.Ranges)
             job.Started.Add(started);

@@ -180,9 +180,9 @@ internal sealed partial class JobTable(DeadlineHeap due, QuotaUsageTracker quota
     /// Shortens the time that application instances have to register their restored jobs again. This method is called
     /// when the grace period after a restore ends earlier than <see cref="JobRestorer"/> assumed.
     /// </summary>
-    public void ShortenRegistrationDeadline(long heldBackUntilUs, long newUntilUs)
+    public void ShortenRegistrationDeadline(long gracePeriodEndUs, long newUntilUs)
     {
-        long returnUs = EntryApplyContext.After(heldBackUntilUs, ReturnUs);
+        long returnUs = EntryApplyContext.After(gracePeriodEndUs, ReturnUs);
         foreach (Job job in ByName.All())
         {
             if (job.DueUs != returnUs)

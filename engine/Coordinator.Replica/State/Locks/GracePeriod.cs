@@ -63,7 +63,7 @@ internal readonly record struct GracePeriod(long LocksUs, long LeasesUs)
 
     /// <summary>Returns the rest of a state's current grace period. A part that has ended is 0.</summary>
     public static GracePeriod RemainingIn(CoordinationState state) =>
-        new(Math.Max(0, state.Holdings.HeldBackUntilUs - state.LogTimeUs), Math.Max(0, state.Holdings.LeasesHeldBackUntilUs - state.LogTimeUs));
+        new(Math.Max(0, state.Holdings.GracePeriodEndUs - state.LogTimeUs), Math.Max(0, state.Holdings.LeaseGracePeriodEndUs - state.LogTimeUs));
 
     public GracePeriod AtLeast(GracePeriod other) => new(Math.Max(LocksUs, other.LocksUs), Math.Max(LeasesUs, other.LeasesUs));
 

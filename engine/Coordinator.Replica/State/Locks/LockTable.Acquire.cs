@@ -180,7 +180,7 @@ internal sealed partial class LockTable
 
     private bool IsFree(LockClaim claim, in EntryApplyContext context)
     {
-        if (HeldBackUntilUs != 0)
+        if (GracePeriodEndUs != 0)
             return false;
 
         foreach (PerResourceLockClaim part in claim.Parts)

@@ -37,7 +37,7 @@ internal sealed partial class LockTable
     /// </summary>
     private bool AwaitsCachedLocks(LockClaim claim, in EntryApplyContext context)
     {
-        if (HeldBackUntilUs != 0)
+        if (GracePeriodEndUs != 0)
             return false;
 
         long untilUs = 0;

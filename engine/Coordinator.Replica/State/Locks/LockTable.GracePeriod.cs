@@ -13,22 +13,22 @@ internal sealed partial class LockTable
     private readonly GracePeriodDeadline _nextGraceDeadline = new();
 
     /// <summary>The log time until which sessions are granted nothing, or 0 if they have no grace period.</summary>
-    public long HeldBackUntilUs { get; private set; }
+    public long GracePeriodEndUs { get; private set; }
 
     /// <summary>The log time until which no lease is granted, or 0 if leases have no grace period.</summary>
-    public long LeasesHeldBackUntilUs { get; private set; }
+    public long LeaseGracePeriodEndUs { get; private set; }
 
     /// <summary>The automatic recovery whose grace period is running, or null if only log time counts.</summary>
     public RecoveryClockHistory? Recovery { get; set; }
 
     private StoredCommandResult NotGranted =>
-        HeldBackUntilUs == 0 ? StoredCommandResult.NotAcquired : StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack);
+        GracePeriodEndUs == 0 ? StoredCommandResult.NotAcquired : StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack);
 
     /// <summary>Sets both deadlines of the grace period. The value 0 removes a deadline.</summary>
-    public void HoldBack(long untilUs, long leasesUntilUs)
+    public void SetGracePeriod(long untilUs, long leasesUntilUs)
     {
-        HeldBackUntilUs = untilUs;
-        LeasesHeldBackUntilUs = leasesUntilUs;
+        GracePeriodEndUs = untilUs;
+        LeaseGracePeriodEndUs = leasesUntilUs;
         due.Remove(_nextGraceDeadline);
         _nextGraceDeadline.DueUs = untilUs == 0 || leasesUntilUs == 0 ? Math.Max(untilUs, leasesUntilUs) : Math.Min(untilUs, leasesUntilUs);
         if (_nextGraceDeadline.DueUs != 0)
@@ -45,11 +45,11 @@ internal sealed partial class LockTable
             return;
 
         GracePeriod remaining = recovery.Add(report);
-        long untilUs = Math.Min(HeldBackUntilUs, EntryApplyContext.After(nowUs, remaining.LocksUs));
-        if (untilUs < HeldBackUntilUs)
-            jobs.ShortenRegistrationDeadline(HeldBackUntilUs, untilUs);
+        long untilUs = Math.Min(GracePeriodEndUs, EntryApplyContext.After(nowUs, remaining.LocksUs));
+        if (untilUs < GracePeriodEndUs)
+            jobs.ShortenRegistrationDeadline(GracePeriodEndUs, untilUs);
 
-        HoldBack(untilUs, Math.Min(LeasesHeldBackUntilUs, EntryApplyContext.After(nowUs, remaining.LeasesUs)));
+        SetGracePeriod(untilUs, Math.Min(LeaseGracePeriodEndUs, EntryApplyContext.After(nowUs, remaining.LeasesUs)));
         EndGraceDeadlines(nowUs);
     }
 
@@ -57,18 +57,18 @@ internal sealed partial class LockTable
     /// Ends the grace period after a restore early. Job deadlines that were based on the original end of the grace
     /// period move earlier too.
     /// </summary>
-    public StoredCommandResult EndHoldBack(in EntryApplyContext context)
+    public StoredCommandResult EndGracePeriod(in EntryApplyContext context)
     {
-        if (HeldBackUntilUs != 0)
-            jobs.ShortenRegistrationDeadline(HeldBackUntilUs, context.LogTimeUs);
+        if (GracePeriodEndUs != 0)
+            jobs.ShortenRegistrationDeadline(GracePeriodEndUs, context.LogTimeUs);
         EndGraceDeadlines(upToUs: long.MaxValue);
         return StoredCommandResult.Done();
     }
 
     private void EndGraceDeadlines(long upToUs)
     {
-        bool servesWaiters = HeldBackUntilUs != 0 && HeldBackUntilUs <= upToUs;
-        HoldBack(servesWaiters ? 0 : HeldBackUntilUs, LeasesHeldBackUntilUs <= upToUs ? 0 : LeasesHeldBackUntilUs);
+        bool servesWaiters = GracePeriodEndUs != 0 && GracePeriodEndUs <= upToUs;
+        SetGracePeriod(servesWaiters ? 0 : GracePeriodEndUs, LeaseGracePeriodEndUs <= upToUs ? 0 : LeaseGracePeriodEndUs);
         if (!servesWaiters)
             return;
 

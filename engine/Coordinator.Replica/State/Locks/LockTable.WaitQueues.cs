@@ -98,7 +98,7 @@ internal sealed partial class LockTable
     // A claim can be granted if it is first in all of its queues and every resource has room (safety rule 20).
     private bool CanBeGranted(LockClaim claim)
     {
-        if (HeldBackUntilUs != 0)
+        if (GracePeriodEndUs != 0)
             return false;
 
         foreach (PerResourceLockClaim part in claim.Parts)

@@ -91,7 +91,7 @@ internal static class LockSnapshotSection
 
     private static void RestoreHolding(CoordinationState state, SnapshotReader reader, LockClaim claim)
     {
-        if ((claim.Lease is null ? state.Holdings.HeldBackUntilUs : state.Holdings.LeasesHeldBackUntilUs) != 0)
+        if ((claim.Lease is null ? state.Holdings.GracePeriodEndUs : state.Holdings.LeaseGracePeriodEndUs) != 0)
             reader.Fail($"the claim of entry {claim.Id} was granted during the grace period.");
         foreach (PerResourceLockClaim part in claim.Parts)
         {

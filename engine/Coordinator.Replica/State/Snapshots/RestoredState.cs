@@ -109,7 +109,7 @@ public static class RestoredState
         long? lostUntilMs = keepsHistory ? null : Math.Min(start / 1000, Contracts.AccessRules.UnixMsMax);
         JobRestorer.Copy(saved, state.Jobs, EntryApplyContext.After(saved.LogTimeUs, grace.LocksUs), lostUntilMs);
         state.Quotas.Restart(state);
-        state.Holdings.HoldBack(DeadlineAfter(grace.LocksUs), DeadlineAfter(grace.LeasesUs));
+        state.Holdings.SetGracePeriod(DeadlineAfter(grace.LocksUs), DeadlineAfter(grace.LeasesUs));
         return state;
 
         long DeadlineAfter(long durationUs) => durationUs == 0 ? 0 : EntryApplyContext.After(saved.LogTimeUs, durationUs);

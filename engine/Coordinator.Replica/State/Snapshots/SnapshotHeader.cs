@@ -38,9 +38,9 @@ internal static class SnapshotHeader
         // The following fields are written only from the feature level that introduced them. An older version never
         // reads a field that it does not know, because it rejects the snapshot's feature level first (safety rule 25).
         if (state.FeatureLevel >= FeatureLevels.GrantsHeldBack)
-            writer.Int64(state.Holdings.HeldBackUntilUs);
+            writer.Int64(state.Holdings.GracePeriodEndUs);
         if (state.FeatureLevel >= FeatureLevels.LeaseGracePeriod)
-            writer.Int64(state.Holdings.LeasesHeldBackUntilUs);
+            writer.Int64(state.Holdings.LeaseGracePeriodEndUs);
         if (state.FeatureLevel >= FeatureLevels.OperatorsAdminister)
             writer.Flag(state.Settings.OperatorsAdminister);
         if (state.FeatureLevel >= FeatureLevels.TimesOfDay)
@@ -74,8 +74,8 @@ internal static class SnapshotHeader
             FeatureLevel = level,
         };
         reader.Require(origin.CompactedRevision <= origin.Revision, "the compacted revision is greater than the current revision.");
-        long heldBackUntilUs = level >= FeatureLevels.GrantsHeldBack ? ReadGraceDeadline(reader, origin.LogTimeUs) : 0;
-        long leasesUntilUs = level >= FeatureLevels.LeaseGracePeriod ? ReadGraceDeadline(reader, origin.LogTimeUs) : heldBackUntilUs;
+        long gracePeriodEndUs = level >= FeatureLevels.GrantsHeldBack ? ReadGraceDeadline(reader, origin.LogTimeUs) : 0;
+        long leaseGracePeriodEndUs = level >= FeatureLevels.LeaseGracePeriod ? ReadGraceDeadline(reader, origin.LogTimeUs) : gracePeriodEndUs;
         if (level >= FeatureLevels.OperatorsAdminister)
             settings = settings with { OperatorsAdminister = reader.Flag("whether administration is restricted to operators") };
         TimestampedRevision oldest = default;
@@ -94,7 +94,7 @@ internal static class SnapshotHeader
         {
             var state = new CoordinationState(settings, membership, origin);
             reader.Require(state.Membership.Equals(membership), "the membership is not in canonical form.");
-            state.Holdings.HoldBack(heldBackUntilUs, leasesUntilUs);
+            state.Holdings.SetGracePeriod(gracePeriodEndUs, leaseGracePeriodEndUs);
             if (CanHaveRecovery(state) && reader.Flag("whether the grace period follows an automatic recovery"))
                 state.Holdings.Recovery = RecoveryClockHistory.Read(reader);
             state.Config.History.Restore(oldest);

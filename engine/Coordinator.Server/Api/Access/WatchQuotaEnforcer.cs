@@ -20,7 +20,7 @@ internal sealed class WatchQuotaEnforcer(TimeProvider? time = null)
     /// </summary>
     public static readonly TimeSpan KnownFor = TimeSpan.FromSeconds(3);
 
-    private const int MaxKnown = 10_000;
+    private const int MaxCachedLimits = 10_000;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly ConcurrentDictionary<string, (long? Limit, long At)> _limits = new(StringComparer.Ordinal);
@@ -72,7 +72,7 @@ internal sealed class WatchQuotaEnforcer(TimeProvider? time = null)
         QuotaAmount? watches = response.Quotas.Where(use => !use.HasPrefix).SelectMany(use => use.Amounts)
             .FirstOrDefault(amount => amount is { Kind: QuotaKind.Watches, HasLimit: true });
         long? limit = response.QuotasEnforced ? watches?.Limit : null;
-        if (_limits.Count >= MaxKnown)
+        if (_limits.Count >= MaxCachedLimits)
             _limits.Clear();
         _limits[key] = (limit, _time.GetTimestamp());
         return limit;

@@ -22,15 +22,15 @@ export const toneOf = group =>
       : 'good';
 
 /** Describes the grace period after a restore. */
-export const heldBack = (until, grants = 'locks') => `The cluster was restored, so no ${grants} are granted until ${moment(until)}.`;
+export const gracePeriodNotice = (until, grants = 'locks') => `The cluster was restored, so no ${grants} are granted until ${moment(until)}.`;
 
 const copiesOf = group => `${group.votersCaughtUp} of ${group.voters} copies of the data ${group.votersCaughtUp === 1 ? 'is' : 'are'} up to date`;
 
 export function verdictOf(group) {
   const copies = group.voters > 1 ? ` ${copiesOf(group)}.` : '';
   if (toneOf(group) === 'bad') return `No primary instance is available, so requests wait or are rejected.${copies}`;
-  if (group.grantsHeldBackUntil) return heldBack(group.grantsHeldBackUntil) + copies;
-  if (group.leasesHeldBackUntil) return heldBack(group.leasesHeldBackUntil, 'leases') + copies;
+  if (group.grantsHeldBackUntil) return gracePeriodNotice(group.grantsHeldBackUntil) + copies;
+  if (group.leasesHeldBackUntil) return gracePeriodNotice(group.leasesHeldBackUntil, 'leases') + copies;
   if (group.voters === 1) return ONE_COPY;
   if (spareVoters(group) === 0) return `One more failure makes the group unavailable: ${copiesOf(group)}.`;
   return `Healthy. ${spareOf(group)}`;

@@ -165,9 +165,9 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
         if (!lifecycle.Apply((machine, _) => machine.HasJoined))
         {
             if (running.Address is { } address)
-                InstanceLogMessages.TakesPart(log, address.ToString());
+                InstanceLogMessages.Joined(log, address.ToString());
             else
-                InstanceLogMessages.TakesPartThroughDatabase(log);
+                InstanceLogMessages.JoinedThroughDatabase(log);
         }
         if (_level is null && (_level = running.Host.FeatureLevel) < FeatureLevels.Known)
             InstanceLogMessages.UpgradeIsUnconfirmed(log, _level.Value, FeatureLevels.Known);

@@ -73,7 +73,7 @@ internal sealed class InstanceLifecycleDriver(bool isResettable, TimeProvider ti
         if (after.LoggedProblem is { } problem && problem != before.LoggedProblem)
             InstanceLogMessages.Unavailable(_log, problem);
         if (after.Problem is null && before.Problem is not null)
-            InstanceLogMessages.ServesAgain(_log);
+            InstanceLogMessages.AvailableAgain(_log);
         if (after.OutdatedInstances is { } outdated && outdated != before.OutdatedInstances)
             InstanceLogMessages.InstancesAreOutdated(_log, outdated);
         if (after.OutdatedInstances is null && before.OutdatedInstances is not null)

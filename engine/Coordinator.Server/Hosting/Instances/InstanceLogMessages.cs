@@ -20,8 +20,8 @@ internal static partial class InstanceLogMessages
     [LoggerMessage(4551, LogLevel.Information, "All instances support the cluster's feature level again")]
     public static partial void NoInstanceIsOutdated(ILogger log);
 
-    [LoggerMessage(4500, LogLevel.Information, "This instance joined the cluster at {Address}")]
-    public static partial void TakesPart(ILogger log, string address);
+    [LoggerMessage(4500, LogLevel.Information, "This instance joined the cluster at {Address}", EventName = "TakesPart")]
+    public static partial void Joined(ILogger log, string address);
 
     [LoggerMessage(4530, LogLevel.Warning,
         "Every user that the application's {Policy} authorization policy admits can read all settings and break all locks at {Route}. "
@@ -42,8 +42,8 @@ internal static partial class InstanceLogMessages
 
     [LoggerMessage(4503, LogLevel.Warning,
         "This instance ({Own}) cannot reach the running instance at {Address}, port {Port}, and locks and settings may be unavailable here. "
-        + "{Advice} See docs/guides/in-application.md")]
-    public static partial void DoesNotReach(ILogger log, string own, string address, int port, string advice);
+        + "{Advice} See docs/guides/in-application.md", EventName = "DoesNotReach")]
+    public static partial void InstanceUnreachable(ILogger log, string own, string address, int port, string advice);
 
     [LoggerMessage(4501, LogLevel.Warning,
         "Locks and settings are unavailable in this instance. It keeps trying to join the cluster. Reason: {Why}", EventName = "TakesNoPart")]
@@ -61,8 +61,8 @@ internal static partial class InstanceLogMessages
     [LoggerMessage(4548, LogLevel.Debug, "This instance failed to look up or reach the primary instance: {Why}")]
     public static partial void PrimaryNotFound(ILogger log, string why);
 
-    [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again")]
-    public static partial void ServesAgain(ILogger log);
+    [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again", EventName = "ServesAgain")]
+    public static partial void AvailableAgain(ILogger log);
 
     [LoggerMessage(4549, LogLevel.Debug, "The takeover code was not compiled in advance, so this instance's first takeover will be slower")]
     public static partial void WarmUpFailed(ILogger log, Exception exception);
@@ -74,8 +74,8 @@ internal static partial class InstanceLogMessages
         "This instance is stopping without waiting for its unavailable database. Its locks are released when its session expires. {Why}")]
     public static partial void StopsWithoutDatabase(ILogger log, string why);
 
-    [LoggerMessage(4507, LogLevel.Information, "This instance joined the cluster through the database")]
-    public static partial void TakesPartThroughDatabase(ILogger log);
+    [LoggerMessage(4507, LogLevel.Information, "This instance joined the cluster through the database", EventName = "TakesPartThroughDatabase")]
+    public static partial void JoinedThroughDatabase(ILogger log);
 
     [LoggerMessage(4509, LogLevel.Information,
         "The cluster is at feature level {Level}, so some features and fixes of this version are inactive. When all instances run this version and "
@@ -114,6 +114,7 @@ internal static partial class InstanceLogMessages
         + "To use the marker, make that folder writable and set the DataFolder option to it")]
     public static partial void MarkerNotUsed(ILogger log, string folder);
 
-    [LoggerMessage(4506, LogLevel.Information, "This instance is still stopping. It is waiting to release its locks and to notify the other instances")]
-    public static partial void StillStops(ILogger log);
+    [LoggerMessage(4506, LogLevel.Information,
+        "This instance is still stopping. It is waiting to release its locks and to notify the other instances", EventName = "StillStops")]
+    public static partial void StillStopping(ILogger log);
 }

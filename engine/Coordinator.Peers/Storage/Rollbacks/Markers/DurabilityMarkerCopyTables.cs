@@ -40,7 +40,7 @@ internal sealed class DurabilityMarkerCopyTables : IAsyncDisposable
             }
             catch (DatabaseRefusedException e) when (connectionString != main.ConnectionString)
             {
-                DurabilityMarkerLogMessages.WitnessWaits(log, e.Message);
+                DurabilityMarkerLogMessages.TableUnavailable(log, e.Message);
             }
         }
         Tables = tables;
@@ -86,7 +86,7 @@ internal sealed class DurabilityMarkerCopyTables : IAsyncDisposable
     public void WarnIfAllOn(long server, PeerKey key)
     {
         if (server != 0 && Tables.All(table => table.Server == server) && !Interlocked.Exchange(ref _hasWarnedOfSameServer, true))
-            DurabilityMarkerLogMessages.WitnessOnSameServer(_log, key.ToString());
+            DurabilityMarkerLogMessages.AllCopiesOnSameServer(_log, key.ToString());
     }
 
     public async ValueTask DisposeAsync() => await Task.WhenAll(Tables.Select(table => table.DisposeAsync().AsTask()));

@@ -155,6 +155,6 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
     private static string Invariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
     private static string Checksum(string[] lines) =>
-        new RowChecksumBuilder(ChecksummedRowKind.WitnessFile).Add(Encoding.UTF8.GetBytes(string.Join('\n', lines))).Value
+        new RowChecksumBuilder(ChecksummedRowKind.DurabilityMarkerFile).Add(Encoding.UTF8.GetBytes(string.Join('\n', lines))).Value
             .ToString(CultureInfo.InvariantCulture);
 }

@@ -10,11 +10,12 @@ internal static partial class DurabilityMarkerLogMessages
 
     [LoggerMessage(3117, LogLevel.Warning,
         "Peer {Peer} and all copies of its durability marker are on one PostgreSQL server, or on clones with the same system identifier. "
-        + "Every activation of the peer must wait for all other voters. Use separate servers, each created with its own initdb")]
-    public static partial void WitnessOnSameServer(ILogger log, string peer);
+        + "Every activation of the peer must wait for all other voters. Use separate servers, each created with its own initdb",
+        EventName = "WitnessOnSameServer")]
+    public static partial void AllCopiesOnSameServer(ILogger log, string peer);
 
-    [LoggerMessage(3118, LogLevel.Warning, "A table of durability markers is unavailable: {Why}")]
-    public static partial void WitnessWaits(ILogger log, string why);
+    [LoggerMessage(3118, LogLevel.Warning, "A table of durability markers is unavailable: {Why}", EventName = "WitnessWaits")]
+    public static partial void TableUnavailable(ILogger log, string why);
 
     [LoggerMessage(3150, LogLevel.Warning, "Store {Peer} cannot use one copy of its durability marker and relies on the other copies: {Why}")]
     public static partial void MarkerCopySkipped(ILogger log, string peer, string why);

@@ -61,13 +61,13 @@ internal static class DurabilityMarkerStatements
     /// <param name="server">The server to record for <see cref="ReadChangeAsync"/>, if any.</param>
     /// <returns>The storage positions that the rows now contain.</returns>
     public static async Task<StorageMark[]> WriteAsync(
-        NpgsqlConnection connection, IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows, DatabaseMoment? server = null)
+        NpgsqlConnection connection, IReadOnlyList<(PeerKey Key, StorageWitness Marker)> rows, DatabaseMoment? server = null)
     {
         await using NpgsqlBatch batch = connection.CreateWrite();
         batch.BatchCommands.Add(Marks(rows));
         if (server is { } identity)
             batch.BatchCommands.Add(Origins(rows, identity));
-        (PeerKey, StorageWitness)[] judged = [.. rows.Where(row => row.Witness.Verdict is not null)];
+        (PeerKey, StorageWitness)[] judged = [.. rows.Where(row => row.Marker.Verdict is not null)];
         if (judged.Length > 0)
             batch.BatchCommands.Add(Verdicts(judged));
         batch.BatchCommands.Add(Held(rows));
@@ -76,7 +76,7 @@ internal static class DurabilityMarkerStatements
         var held = new StorageMark[rows.Count];
         await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
         for (int i = 0; await reader.ReadAsync(); i++)
-            held[i] = new StorageMark(rows[i].Witness.Mark.StorageId, reader.GetInt64(0), reader.GetInt64(1));
+            held[i] = new StorageMark(rows[i].Marker.Mark.StorageId, reader.GetInt64(0), reader.GetInt64(1));
         // Read all remaining results, because PostgreSQL confirms the commit only after the last result.
         await reader.NextResultAsync();
         return held;
@@ -214,12 +214,12 @@ internal static class DurabilityMarkerStatements
         [.. rows.Select(field)];
 
     private static int MarkChecksum(PeerKey key, StorageWitness marker) =>
-        Of(ChecksummedRowKind.WitnessMark, key, marker.Mark.StorageId)
+        Of(ChecksummedRowKind.DurabilityMarkerRow, key, marker.Mark.StorageId)
             .Add(marker.Mark.Epoch).Add(marker.Mark.WriteSeq)
             .Add(marker.Moment.System).Add(marker.Moment.Timeline).Add(marker.Moment.Lsn).Value;
 
     private static int VerdictChecksum(PeerKey key, Guid storageId, string verdict) =>
-        Of(ChecksummedRowKind.WitnessVerdict, key, storageId).Add(Encoding.UTF8.GetBytes(verdict)).Value;
+        Of(ChecksummedRowKind.DurabilityMarkerVerdict, key, storageId).Add(Encoding.UTF8.GetBytes(verdict)).Value;
 
     private static RowChecksumBuilder Of(ChecksummedRowKind kind, PeerKey key, Guid storageId) =>
         new RowChecksumBuilder(kind).Add(key.Group).Add(key.Peer.Value).Add(storageId);

@@ -324,7 +324,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             {
                 bool isOutage = LogsOutages ? _connections.Outage.Report(_log, e) : DatabaseOutageTracker.IsOutage(e);
                 if (!isOutage && Interlocked.Exchange(ref _loggedProblem, e.Message) != e.Message)
-                    DurabilityMarkerLogMessages.WitnessWaits(_log, $"{_connections.Outage.Name}: {e.Message}");
+                    DurabilityMarkerLogMessages.TableUnavailable(_log, $"{_connections.Outage.Name}: {e.Message}");
 
                 await SingleThreadTaskCombinators.Delay(DatabaseConnectionPool.GetRetryDelay(e, backoff), _time, cancellationToken);
             }

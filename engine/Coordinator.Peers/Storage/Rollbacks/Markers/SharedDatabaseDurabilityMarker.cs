@@ -75,7 +75,7 @@ internal sealed class SharedDatabaseDurabilityMarker(DurabilityMarkerTable table
         }
         catch (Exception e) when (e is CorruptRowException || (SkipsInaccessibleFile && e is IOException or UnauthorizedAccessException))
         {
-            PeerHostLogMessages.WitnessNotRead(log, key.ToString(), e);
+            PeerHostLogMessages.DurabilityMarkerNotRead(log, key.ToString(), e);
             return null;
         }
     }

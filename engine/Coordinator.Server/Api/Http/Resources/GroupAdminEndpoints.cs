@@ -20,7 +20,7 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
         new("POST", Peers, ClusterOpenApiOperations.AddPeer, WithGroup(AddAsync)),
         new("DELETE", $"{Peers}/{{peer}}", ClusterOpenApiOperations.RemovePeer, RemoveAsync),
         new("POST", "/v1/groups/{group}/transfer-leadership", ClusterOpenApiOperations.TransferLeadership, WithGroup(TransferAsync)),
-        new("POST", "/v1/groups/{group}/end-hold-back", ClusterOpenApiOperations.EndGracePeriod, WithGroup(EndHoldBackAsync)),
+        new("POST", "/v1/groups/{group}/end-hold-back", ClusterOpenApiOperations.EndGracePeriod, WithGroup(EndGracePeriodAsync)),
         new("POST", "/v1/confirm-upgrade", ClusterOpenApiOperations.ConfirmUpgrade, (context, target, _) => ConfirmAsync(context, target)),
     ];
 
@@ -73,7 +73,7 @@ internal sealed class GroupAdminEndpoints(ValidatingGateway gateway, HttpInterfa
         }
     }
 
-    private async Task EndHoldBackAsync(HttpContext context, RequestTarget target, int group)
+    private async Task EndGracePeriodAsync(HttpContext context, RequestTarget target, int group)
     {
         RequestFields fields = await JsonBodyParser.ReadAsync(context, options.JsonBytesMax);
         if (fields.Flag("formerHoldersStopped") != true)

@@ -119,7 +119,7 @@ internal sealed class DirectConnectionModeMonitor(
     {
         string advice = UnreachableInstanceAdvice.For(own, unreachable);
         if (!unreachable.Equals(_logged))
-            InstanceLogMessages.DoesNotReach(log, own.ToString(), unreachable.Address.ToString(), unreachable.Port, advice);
+            InstanceLogMessages.InstanceUnreachable(log, own.ToString(), unreachable.Address.ToString(), unreachable.Port, advice);
         _logged = unreachable;
         lifecycle.Report(new InstanceFailure($"This instance cannot reach the running instance at {unreachable.Address}. {advice}", InstanceFailureKind.Other));
     }

@@ -35,7 +35,7 @@ internal sealed class UnreachableInstanceDetector(Func<IPEndPoint, CancellationT
     /// How long an application instance must be unreachable before it is reported. The delay prevents false reports for
     /// instances that are only starting, stopping or busy.
     /// </summary>
-    private static readonly TimeSpan MinMissed = TimeSpan.FromSeconds(6);
+    private static readonly TimeSpan MinUnreachableTime = TimeSpan.FromSeconds(6);
 
     private readonly HashSet<(IPEndPoint, int)> _reached = [];
     private Dictionary<(IPEndPoint, int), (long Since, DateTime AliveAt)> _missed = [];
@@ -82,7 +82,7 @@ internal sealed class UnreachableInstanceDetector(Func<IPEndPoint, CancellationT
             }
             (long since, DateTime aliveAt) = before.GetValueOrDefault(key, (startedAt, one.AliveAt));
             _missed[key] = (since, one.AliveAt);
-            if (aliveAt != one.AliveAt && time.GetElapsedTime(since) >= MinMissed)
+            if (aliveAt != one.AliveAt && time.GetElapsedTime(since) >= MinUnreachableTime)
                 unreached = one.Place;
         }
         return unreached;
