@@ -9,7 +9,7 @@ using Coordinator.Configuration;
 using Coordinator.Control;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Integrations;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;

@@ -2,9 +2,9 @@ using System.CommandLine;
 using System.Diagnostics;
 using Coordinator.Client;
 using Coordinator.Control;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.InApplication;
 using Coordinator.Tests.Postgres;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Control;

@@ -1,7 +1,8 @@
 using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Tests.Client;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
+using Coordinator.Tests.Server.Rollouts;
 
 namespace Coordinator.Tests.Control;
 

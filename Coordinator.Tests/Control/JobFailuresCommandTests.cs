@@ -1,7 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Control;
 using Coordinator.Replica.State;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Coordinator.Tests.State;
 
 namespace Coordinator.Tests.Control;

@@ -1,5 +1,6 @@
 using Coordinator.Configuration;
 using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.Configuration;
 
 namespace Coordinator.Tests.Control;
 

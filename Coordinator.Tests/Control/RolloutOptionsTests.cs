@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Coordinator.Client;
 using Coordinator.Configuration;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server.Rollouts;
 using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Control;

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server.Rollouts;
 
 namespace Coordinator.Tests.Control;
 

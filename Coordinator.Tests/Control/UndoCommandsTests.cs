@@ -2,7 +2,8 @@ using System.Text.Json;
 using Coordinator.Client;
 using Coordinator.Client.Partitions;
 using Coordinator.Configuration;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
+using Coordinator.Tests.Server.Rollouts;
 
 namespace Coordinator.Tests.Control;
 

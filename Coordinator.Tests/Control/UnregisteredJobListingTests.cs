@@ -1,4 +1,4 @@
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Coordinator.Tests.State;
 
 namespace Coordinator.Tests.Control;

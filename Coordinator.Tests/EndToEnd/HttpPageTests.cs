@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Coordinator.Server.Http;
 using Coordinator.Tests.Architecture;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 
 namespace Coordinator.Tests.EndToEnd;
 

@@ -1,6 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Configuration;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.Configuration;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.EndToEnd;

@@ -2,7 +2,9 @@ using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json;
 using Coordinator.Contracts;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
+using Coordinator.Tests.Server.Http;
+using Coordinator.Tests.Server.Wire;
 
 namespace Coordinator.Tests.EndToEnd;
 

@@ -3,7 +3,7 @@ using Coordinator.Fences.EntityFrameworkCore;
 using Coordinator.Fences.Npgsql;
 using Coordinator.Hosting;
 using Coordinator.Testing;
-using Coordinator.Tests.Integrations.Jobs;
+using Coordinator.Tests.Integrations.Hosting.Jobs;
 using Coordinator.Tests.Postgres;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 
 namespace Coordinator.Tests.Fuzz;
 

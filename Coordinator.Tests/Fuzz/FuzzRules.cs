@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using Coordinator.Contracts;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 

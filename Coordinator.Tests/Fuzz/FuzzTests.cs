@@ -4,7 +4,7 @@ using System.Net;
 using Coordinator.Client;
 using Coordinator.Server.Http;
 using Coordinator.Tests.EndToEnd;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Fuzz;

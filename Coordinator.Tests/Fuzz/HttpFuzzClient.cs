@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 
 namespace Coordinator.Tests.Fuzz;
 

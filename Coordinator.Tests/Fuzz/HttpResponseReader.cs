@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 
 namespace Coordinator.Tests.Fuzz;
 

@@ -1,7 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Grains.Orleans;
 using Coordinator.Tests.Guarantees.Deployments;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.InApplication;
 using Coordinator.Tests.Upgrade;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;

@@ -1,6 +1,6 @@
 using Coordinator.Client;
 using Coordinator.InApplication;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.InApplication;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Hosting;
 using Npgsql;

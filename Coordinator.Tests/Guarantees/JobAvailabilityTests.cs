@@ -4,7 +4,7 @@ using Coordinator.Hosting;
 using Coordinator.InApplication;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.EndToEnd;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.InApplication;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

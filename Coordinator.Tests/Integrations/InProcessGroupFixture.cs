@@ -5,7 +5,7 @@ using Coordinator.Replica;
 using Coordinator.Silo.Http;
 using Coordinator.Tests.Links;
 using Coordinator.Tests.Postgres;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Integrations;

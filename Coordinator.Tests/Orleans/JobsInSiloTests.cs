@@ -1,6 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Hosting;
-using Coordinator.Tests.Integrations.Jobs;
+using Coordinator.Tests.Integrations.Hosting.Jobs;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

@@ -6,7 +6,7 @@ using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
 using Coordinator.Hosting;
 using Coordinator.Tests.Postgres;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
 using Orleans.Hosting;

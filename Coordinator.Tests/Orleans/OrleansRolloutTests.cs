@@ -2,9 +2,9 @@ using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Grains;
 using Coordinator.Grains.Orleans;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.Configuration;
 using Coordinator.Tests.Postgres;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 
 namespace Coordinator.Tests.Orleans;
 

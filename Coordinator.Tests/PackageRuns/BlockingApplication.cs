@@ -4,6 +4,7 @@ using Coordinator.Grains.Orleans;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
 using Coordinator.Tests.Client;
+using Coordinator.Tests.Integrations.InApplication;
 using Medallion.Threading;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -40,7 +41,7 @@ internal static class BlockingApplication
         if (connections is { } mode)
             builder.AddCoordinator("shop", options => (options.DataFolder, options.Connections) = (folder, mode));
         else
-            Integrations.InSiloTests.UseSilo(builder, folder);
+            InSiloTests.UseSilo(builder, folder);
         builder.Services.Configure<CoordinatorClientOptions>(options => (options.RequestTimeout, options.SessionTtl) = (WaitTimeout, WaitTimeout));
         builder.Services.Configure<BackgroundWorkOptions>(options => options.MaxConcurrentRuns = Tenants);
         builder.Services.AddScheduledJob<Billing>("billing", job =>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Coordinator.Tests.Guarantees;
+using Coordinator.Tests.Integrations.InApplication;
 
 namespace Coordinator.Tests.PackageRuns;
 
@@ -39,11 +40,11 @@ internal static class PackagePrograms
             case (JobAvailabilityTests.Program, [var connectionString, var folder, var connections]):
                 JobAvailabilityTests.RunUntilStoppedAsync(connectionString, folder, connections).GetAwaiter().GetResult();
                 return true;
-            case (Integrations.DevelopmentExitTests.Program, [var connectionString, var folder, var environment]):
-                Integrations.DevelopmentExitTests.HoldLockAsync(connectionString, folder, environment).GetAwaiter().GetResult();
+            case (DevelopmentExitTests.Program, [var connectionString, var folder, var environment]):
+                DevelopmentExitTests.HoldLockAsync(connectionString, folder, environment).GetAwaiter().GetResult();
                 return true;
-            case (Integrations.DevelopmentExitTests.Program, [var folder, var hasFileLocks]):
-                Integrations.DevelopmentExitTests.ProbeFolder(folder, bool.Parse(hasFileLocks));
+            case (DevelopmentExitTests.Program, [var folder, var hasFileLocks]):
+                DevelopmentExitTests.ProbeFolder(folder, bool.Parse(hasFileLocks));
                 return true;
             case ("return", [var connectionString, var folder]):
                 AbandoningHolder.ReturnFromMainAsync(connectionString, folder).GetAwaiter().GetResult();
@@ -60,12 +61,12 @@ internal static class PackagePrograms
             case (Upgrade.ServingInstanceProgram.Name, var arguments):
                 Upgrade.ServingInstanceProgram.RunAsync(arguments, GuaranteesPrograms.Register).GetAwaiter().GetResult();
                 return true;
-            case (Integrations.ChangedNpgsqlDefaultsTests.Program, [var connectionString, var folder, var connections, var rewritesSql]):
+            case (ChangedNpgsqlDefaultsTests.Program, [var connectionString, var folder, var connections, var rewritesSql]):
                 Postgres.ChangedNpgsqlDefaults.ApplyToProcess(bool.Parse(rewritesSql));
-                Integrations.ChangedNpgsqlDefaultsTests.RunAsync(connectionString, folder, connections).GetAwaiter().GetResult();
+                ChangedNpgsqlDefaultsTests.RunAsync(connectionString, folder, connections).GetAwaiter().GetResult();
                 return true;
-            case (Integrations.InApplicationVocabularyTests.Program, [var connectionString, var folder, var connections, var url]):
-                Integrations.InApplicationVocabularyTests.RunInstanceAsync(connectionString, folder, connections, url).GetAwaiter().GetResult();
+            case (InApplicationVocabularyTests.Program, [var connectionString, var folder, var connections, var url]):
+                InApplicationVocabularyTests.RunInstanceAsync(connectionString, folder, connections, url).GetAwaiter().GetResult();
                 return true;
             case ("starving", [var connectionString, var folder]):
                 StarvingInstance.Run(connectionString, folder);

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Tests.Postgres;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 
 namespace Coordinator.Tests.Peers;
 

@@ -4,7 +4,7 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.InApplication;
 using Coordinator.Server.Instances;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.InApplication;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;
 using Google.Protobuf;

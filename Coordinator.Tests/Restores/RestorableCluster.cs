@@ -5,7 +5,7 @@ using Coordinator.InApplication;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Silo.Hosts;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.InApplication;
 using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Peers;
 using Coordinator.Tests.Postgres;

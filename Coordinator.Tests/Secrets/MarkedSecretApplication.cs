@@ -4,7 +4,7 @@ using System.Text;
 using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Hosting;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.Configuration;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Configuration;

@@ -5,7 +5,7 @@ using Coordinator.Contracts;
 using Coordinator.Control;
 using Coordinator.Tests.Control;
 using Coordinator.Tests.Integrations;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

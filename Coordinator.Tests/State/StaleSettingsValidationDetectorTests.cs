@@ -1,7 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server.Rollouts;
 
 namespace Coordinator.Tests.State;
 

@@ -5,7 +5,7 @@ using Coordinator.Configuration;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
 using Coordinator.Tests.Guarantees;
-using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.InApplication;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;

@@ -4,7 +4,8 @@ using Coordinator.Client;
 using Coordinator.Client.Telemetry;
 using Coordinator.Contracts;
 using Coordinator.Server.Telemetry;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
+using Coordinator.Tests.Server.Wire;
 
 namespace Coordinator.Tests.Telemetry;
 

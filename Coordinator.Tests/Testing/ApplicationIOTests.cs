@@ -4,7 +4,7 @@ using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.Testing;
 using Coordinator.Testing.Clock;
-using Coordinator.Tests.Integrations.Jobs;
+using Coordinator.Tests.Integrations.Hosting.Jobs;
 using Coordinator.Tests.Postgres;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;

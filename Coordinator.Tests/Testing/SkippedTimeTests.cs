@@ -2,8 +2,8 @@ using Coordinator.Client;
 using Coordinator.Hosting;
 using Coordinator.Testing;
 using Coordinator.Testing.Clock;
-using Coordinator.Tests.Integrations;
-using Coordinator.Tests.Integrations.Jobs;
+using Coordinator.Tests.Integrations.Hosting;
+using Coordinator.Tests.Integrations.Hosting.Jobs;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Tests.Testing;

@@ -4,7 +4,7 @@ using Coordinator.Grains.Orleans;
 using Coordinator.Hosting;
 using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Postgres;
-using Coordinator.Tests.Silo;
+using Coordinator.Tests.Server;
 using Orleans.Hosting;
 
 namespace Coordinator.Tests.Guarantees.Callers;

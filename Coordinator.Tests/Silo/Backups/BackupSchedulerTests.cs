@@ -7,6 +7,7 @@ using Coordinator.Silo.Backups;
 using Coordinator.Tests.Backup;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Peers;
+using Coordinator.Tests.Server;
 
 namespace Coordinator.Tests.Silo;
 

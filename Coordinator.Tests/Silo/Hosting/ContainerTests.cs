@@ -7,6 +7,7 @@ using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Orleans;
 using Coordinator.Tests.Architecture;
 using Coordinator.Tests.Client;
+using Coordinator.Tests.Server;
 using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Silo;

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Coordinator.Silo.Hosting;
+using Coordinator.Tests.Server;
 using Microsoft.Extensions.Hosting.Systemd;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -4,6 +4,7 @@ using System.Net;
 using System.Net.Sockets;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Telemetry;
+using Coordinator.Tests.Server.Http;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;

@@ -9,6 +9,7 @@ using Coordinator.Server.Http;
 using Coordinator.Silo.Hosting;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Peers;
+using Coordinator.Tests.Server;
 
 namespace Coordinator.Tests.Silo;
 

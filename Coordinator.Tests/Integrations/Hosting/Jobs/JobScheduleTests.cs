@@ -1,0 +1,155 @@
+using System.Globalization;
+using Coordinator.Hosting.Planning;
+
+namespace Coordinator.Tests.Integrations.Hosting.Jobs;
+
+/// <summary>Tests the due times of the schedule formats that users write.</summary>
+public sealed class JobScheduleTests
+{
+    [Theory]
+    [InlineData("0 2 * * *", "UTC", "2026-03-01 12:00Z", "2026-03-02 02:00Z")]
+    [InlineData("  0  2 * * * ", "", "2026-03-02 01:59:59.999Z", "2026-03-02 02:00Z")]
+    [InlineData("0 2 * * *", "UTC", "2026-03-02 02:00Z", "2026-03-03 02:00Z")]
+    [InlineData("*/30 * * * * *", "UTC", "2026-03-02 02:00:01Z", "2026-03-02 02:00:30Z")]
+    [InlineData("@daily", "Europe/Berlin", "2026-07-01 12:00Z", "2026-07-01 22:00Z")]
+    [InlineData("0 2 * * MON", "UTC", "2026-03-01 12:00Z", "2026-03-02 02:00Z")]
+    [InlineData("0 0 29 2 *", "UTC", "2026-03-01 12:00Z", "2028-02-29 00:00Z")]
+    [InlineData("5m", "UTC", "2026-03-01 12:01Z", "2026-03-01 12:05Z")]
+    [InlineData("5m", "UTC", "2026-03-01 12:05Z", "2026-03-01 12:10Z")]
+    [InlineData("1m30s", "UTC", "2026-03-01 12:05Z", "2026-03-01 12:06Z")]
+    [InlineData("00:15:00", "UTC", "2026-03-01 12:46Z", "2026-03-01 13:00Z")]
+    [InlineData("@every 5m", "", "2026-03-01 12:01Z", "2026-03-01 12:05Z")]
+    [InlineData("@Every  02:00", "UTC", "2026-03-01 12:01Z", "2026-03-01 14:00Z")]
+    [InlineData("02:00", "", "2026-03-01 12:01Z", "2026-03-01 14:00Z")]
+    [InlineData("02:00", "Europe/Berlin", "2026-03-01 12:01Z", "2026-03-02 01:00Z")]
+    [InlineData("0:00", "UTC", "2026-03-01 12:01Z", "2026-03-02 00:00Z")]
+    [InlineData("00:05:00", "Europe/Berlin", "2026-03-01 12:01Z", "2026-03-01 12:05Z")]
+    [InlineData("30 4 1,15 * 6", "", "2026-03-01 12:00Z", "2026-08-01 04:30Z")]
+    [InlineData("30 4 1,15 * +6", "", "2026-03-01 12:00Z", "2026-08-01 04:30Z")]
+    [InlineData("1 day", "UTC", "2026-03-01 12:46Z", "2026-03-02 00:00Z")]
+    public void The_next_due_time_is_computed_for_cron_expressions_and_intervals(string schedule, string zone, string after, string due) =>
+        Assert.Equal(Time(due), JobSchedule.Parse(schedule, zone, "x").After(Time(after)));
+
+    /// <summary>
+    /// In Berlin, the hour from 02:00 to 03:00 is skipped on March 29, 2026, and repeated on October 25.
+    /// </summary>
+    [Theory]
+    [InlineData("30 2 * * *", "2026-03-28 12:00Z", "2026-03-29 01:00Z", "2026-03-30 00:30Z")]
+    [InlineData("0 3 * * *", "2026-03-28 12:00Z", "2026-03-29 01:00Z", "2026-03-30 01:00Z")]
+    [InlineData("30 2 * * *", "2026-10-24 12:00Z", "2026-10-25 00:30Z", "2026-10-26 01:30Z")]
+    [InlineData("*/30 * * * *", "2026-03-29 00:30Z", "2026-03-29 01:00Z", "2026-03-29 01:30Z")]
+    [InlineData("*/30 * * * *", "2026-10-25 00:30Z", "2026-10-25 01:00Z", "2026-10-25 01:30Z")]
+    public void Across_daylight_saving_changes_a_daily_run_is_due_once_and_a_frequent_run_keeps_its_interval(
+        string schedule, string after, string first, string second)
+    {
+        JobSchedule berlin = JobSchedule.Parse(schedule, "Europe/Berlin", "x");
+        DateTimeOffset? due = berlin.After(Time(after));
+        Assert.Equal([Time(first), Time(second)], new[] { due, berlin.After(due!.Value) });
+    }
+
+    [Theory]
+    [InlineData("0 2 * * *", "Europe/Berlin")]
+    [InlineData("30 2 * * *", "Europe/Berlin")]
+    [InlineData("*/20 * * * *", "America/New_York")]
+    [InlineData("0 0 * * SUN", "Australia/Lord_Howe")]
+    [InlineData("30 2,10,18 * * *", "Africa/Casablanca")]
+    [InlineData("*/15 * * * *", "Africa/Casablanca")]
+    [InlineData("7m", "UTC")]
+    [InlineData("H H * * *", "UTC")]
+    public void The_previous_due_time_is_consistent_with_the_next_due_time(string schedule, string zone)
+    {
+        JobSchedule job = JobSchedule.Parse(schedule, zone, "x");
+        DateTimeOffset due = job.After(Time("2026-01-01 00:00Z"))!.Value;
+        for (int i = 0; i < 5_000; i++)
+        {
+            DateTimeOffset next = job.After(due)!.Value;
+            Assert.True(next > due);
+            Assert.Equal((due, due, next), (job.UpTo(due), job.UpTo(next.AddMilliseconds(-1)), job.UpTo(next)));
+            due = next;
+        }
+    }
+
+    [Fact]
+    public void Due_times_depend_on_the_time_zone_and_on_the_job_name_for_hashed_cron_fields()
+    {
+        JobSchedule job = JobSchedule.Parse("0 2 * * *", " Europe/Berlin", "x");
+        Assert.Equal(("0 2 * * * Europe/Berlin", TimeSpan.FromHours(2)), (job.Text, job.After(Time("2026-07-01 00:00Z"))!.Value.Offset));
+        Assert.Equal("0 2 * * *", JobSchedule.Parse("0 2 * * *", "utc", "x").Text);
+        JobSchedule[] spread = [.. "abcda".Select(name => JobSchedule.Parse("H H * * *", "UTC", name.ToString()))];
+        DateTimeOffset?[] due = [.. spread.Select(one => one.After(Time("2026-07-01 00:00Z")))];
+        Assert.Equal((due[0], 4), (due[4], due.Distinct().Count()));
+    }
+
+    [Theory]
+    [InlineData("", "UTC", "Schedule is required")]
+    [InlineData("61 2 * * *", "UTC", "Minutes: Value must be a number between 0 and 59")]
+    [InlineData("0 2 * *", "UTC", "five fields (minute, hour, day of the month, month, day of the week)")]
+    [InlineData("0 0 2 * * ? 2026", "UTC", "The seventh field of Quartz (the year) is not supported")]
+    [InlineData("0 0 31 2 *", "UTC", "never occurs")]
+    [InlineData("0 0 31 2 *", "UTC", "use \"@manual\"")]
+    [InlineData("@fortnightly", "UTC", "\"@fortnightly\" is not a valid cron expression")]
+    [InlineData("@every month", "", "Specify an interval such as")]
+    [InlineData("00:00", "", "For a daily time, write \"0 0 * * *\"")]
+    [InlineData("0 2 ? * MON *", "", "If this is an AWS expression, write \"0 2 * * MON\".")]
+    [InlineData("500ms", "UTC", "The minimum interval is 1s")]
+    [InlineData("0", "UTC", "The minimum interval is 1s")]
+    [InlineData("tomorrow", "UTC", "\"tomorrow\" is invalid. A cron expression has five fields")]
+    [InlineData("0 2 * * *", "Europe/Bärlin", "TimeZone \"Europe/Bärlin\" was not found")]
+    public void An_invalid_schedule_is_rejected_with_the_reason(string schedule, string zone, string problem) =>
+        Assert.Contains(problem, Assert.Throws<FormatException>(() => JobSchedule.Parse(schedule, zone, "x")).Message, StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("02:00", "", "write \"@every 2h\". For a daily time, write \"0 2 * * *\".")]
+    [InlineData("02:30:00", "Europe/Berlin", "For a daily time, write \"30 2 * * *\".")]
+    [InlineData("24:00", "UTC", "write \"@every 1d\".")]
+    [InlineData("1M", "", "write \"@every 1m\". For months, write \"@monthly\"")]
+    [InlineData("5h", "", "counted from 1970-01-01 00:00 UTC, not from midnight")]
+    [InlineData("1d", "Europe/Berlin", "an interval ignores the time zone")]
+    [InlineData("0 2 * * ? *", "", "means at minute 2 of every hour, every day. The first of six fields is the second. If this is an AWS expression")]
+    [InlineData("0 2 ? * 2 *", "", "write \"0 2 * * 2\", but with a day name")]
+    [InlineData("0 0 2 ? * 2", "", "In Quartz, 1 is Sunday")]
+    [InlineData("30 4 1,15 * 6", "", "write \"30 4 1,15 * +6\"")]
+    public void An_ambiguous_schedule_has_a_warning_with_the_unambiguous_spelling(string schedule, string zone, string advice) =>
+        Assert.Contains(advice, JobSchedule.Parse(schedule, zone, "x").Warning, StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("02:00", "Europe/Berlin", "0 2 * * * Europe/Berlin", "at 02:00 every day (Europe/Berlin)")]
+    [InlineData("00:05:00", "Europe/Berlin", "00:05:00", "every 5m, counted from midnight UTC")]
+    [InlineData("1H30M", "", "1H30M", "every 1h30m, counted from midnight UTC")]
+    [InlineData("@every 5h", "", "5h", "every 5h, counted from 1970-01-01 00:00 UTC")]
+    [InlineData("30 4 1,15 * +6", "", "30 4 1,15 * 6", "at 04:30 on day 1,15 of the month if it is also day 6 of the week (UTC)")]
+    [InlineData("0 0 2 ? JAN MON", "", "0 0 2 ? JAN MON", "at 02:00 on day MON of the week in month JAN (UTC)")]
+    [InlineData("*/5 9-17 * * *", "", "*/5 9-17 * * *", "at every minute divisible by 5 of hour 9-17, every day (UTC)")]
+    [InlineData("@weekly", "", "@weekly", "at 00:00 every Sunday (UTC)")]
+    [InlineData("@Manual", "Europe/Berlin", "@manual", "only on request")]
+    public void An_unambiguous_schedule_has_a_meaning_and_no_warning(string schedule, string zone, string text, string meaning)
+    {
+        JobSchedule parsed = JobSchedule.Parse(schedule, zone, "x");
+        Assert.Equal((text, meaning, null), (parsed.Text, parsed.Description, parsed.Warning));
+    }
+
+    /// <summary>March 1, 2026 is a Sunday.</summary>
+    [Theory]
+    [InlineData("30 4 1,15 * 6", new[] { 1, 7, 14, 15, 21, 28 })]
+    [InlineData("30 4 */2 * 6", new[] { 7, 21 })]
+    [InlineData("30 4 1-7 * +6", new[] { 7 })]
+    [InlineData("30 4 15 * *", new[] { 15 })]
+    public void A_crontab_schedule_combines_the_day_fields_as_cron_does(string schedule, int[] days)
+    {
+        JobSchedule job = JobSchedule.ParseCrontab(schedule, null, "UTC", "x");
+        DateTimeOffset[] times = [.. Enumerable.Range(0, 31).Select(day => Time("2026-03-01 04:30Z").AddDays(day))];
+        Assert.Equal(days, times.Where(time => job.UpTo(time) == time).Select(time => time.Day));
+        Assert.Equal(days, times.Where(time => job.After(time.AddHours(-1)) == time).Select(time => time.Day));
+        Assert.Null(job.Warning);
+    }
+
+    [Fact]
+    public void The_time_zone_of_the_machine_does_not_turn_an_interval_into_a_daily_time()
+    {
+        Assert.Equal("02:00", JobSchedule.ParseCrontab("02:00", null, "Europe/Berlin", "x").Text);
+        Assert.Equal("0 2 * * * Asia/Tokyo", JobSchedule.ParseCrontab("02:00", "Asia/Tokyo", "Europe/Berlin", "x").Text);
+        Assert.Equal("0 2 * * * Europe/Berlin", JobSchedule.ParseCrontab("0 2 * * *", null, "Europe/Berlin", "x").Text);
+    }
+
+    private static DateTimeOffset Time(string text) => DateTimeOffset.Parse(text, CultureInfo.InvariantCulture);
+}

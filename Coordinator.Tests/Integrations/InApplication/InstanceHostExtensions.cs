@@ -1,0 +1,15 @@
+using Coordinator.Replica.Instances;
+using Coordinator.Server.Hosts;
+using Coordinator.Server.Instances;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Coordinator.Tests.Integrations.InApplication;
+
+internal static class InstanceHostExtensions
+{
+    /// <summary>Returns the host that serves an application, or null while none is running.</summary>
+    public static SiloHost? GetRunningHost(this IHost application) => application.Services.GetRequiredService<InstanceAvailabilityTracker>().Running?.Host;
+
+    public static InstanceState GetState(this IHost application) => application.Services.GetRequiredService<InstanceLifecycleDriver>().Status.State;
+}

@@ -1,0 +1,68 @@
+using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.Configuration;
+using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
+
+namespace Coordinator.Tests.Server;
+
+/// <summary>Tests how the console switches feature flags and shows what a validation did not cover.</summary>
+[Trait("Category", "Long")]
+[Trait("Category", "Extended")]
+[Trait("Category", "Processes")]
+public sealed class ConsoleFlagTests(ChromiumFixture chromium, InProcessGroupFixture group)
+    : IClassFixture<ChromiumFixture>, IClassFixture<InProcessGroupFixture>
+{
+    [ChromiumFact]
+    public async Task A_flag_is_switched_and_a_source_that_wins_is_named()
+    {
+        const string id = "<b>Search";
+        using FlagApplication application = new(group);
+        await application.StartAsync(
+            FlagApplication.ListOf($$"""{"id":"{{id}}","enabled":true,"conditions":{"client_filters":[{{FlagApplication.Targeting(25)}}]} }"""));
+        FlagResults defined = await application.EvaluateAsync(id);
+        IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/flags"));
+        ILocator row = page.GetByRole(AriaRole.Row, new() { Name = id });
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "prod-" }).ClickAsync();
+        await Expect(row).ToContainTextAsync("from appsettings.json");
+        await SwitchAsync("Turn off");
+        await Expect(page.Locator("main .note")).ToContainTextAsync($"{id} is off in 1 instance");
+        await Expect(row).ToContainTextAsync("the override in");
+        Assert.Equal(0, (await application.EvaluateAsync(id)).Count);
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "shared-" }).ClickAsync();
+        await Expect(page.Locator("main h2")).ToContainTextAsync("shared-");
+        await SwitchAsync("Turn on");
+        await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync($"the override in {application.Prod} wins");
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "prod-" }).ClickAsync();
+        await Expect(page.Locator("main h2")).ToContainTextAsync("prod-");
+        await SwitchAsync("Reset");
+        await Expect(row).ToContainTextAsync("conditional");
+        Assert.Equal(defined, await application.EvaluateAsync(id));
+        await page.CloseAsync();
+
+        async Task SwitchAsync(string action)
+        {
+            await row.GetByRole(AriaRole.Button, new() { Name = $"{action}…" }).ClickAsync();
+            await page.GetByRole(AriaRole.Button, new() { Name = $"{action} flag" }).ClickAsync();
+        }
+    }
+
+    [ChromiumFact]
+    public async Task The_editor_says_that_a_setting_was_not_validated()
+    {
+        using FlagApplication application = new(group);
+        await group.Client.Configuration.PutAsync($"{application.Prod}Url", "a");
+        await application.StartAsync("{}");
+        Assert.Equal("a", application.Configuration["Url"]);
+
+        IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/key/{Uri.EscapeDataString($"{application.Prod}Url")}"));
+        await page.GetByRole(AriaRole.Button, new() { Name = "Edit" }).ClickAsync();
+        await page.Locator("textarea").FillAsync("b");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Save over" }).ClickAsync();
+
+        await Expect(page.Locator("main .note")).ToContainTextAsync("Read but not validated");
+        await page.CloseAsync();
+    }
+}

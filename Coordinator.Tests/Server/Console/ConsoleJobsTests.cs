@@ -1,0 +1,427 @@
+using System.Globalization;
+using Coordinator.Contracts;
+using Coordinator.Replica.State;
+using Coordinator.Tests.State;
+using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
+
+namespace Coordinator.Tests.Server;
+
+/// <summary>Tests how the console shows and controls scheduled jobs.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
+[Trait("Category", "Long")]
+[Trait("Category", "Extended")]
+[Trait("Category", "Processes")]
+public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
+{
+    private const string OperatorToken = "crd_operator-of-this-test";
+    private const string Billing = "billing/nightly";
+
+    private static readonly long Hour = 3600 * StateGroup.Second;
+
+    private StateMachineGateway _group = new();
+    private HttpTestSilo _silo = null!;
+    private DateTimeOffset _now;
+    private JobGroup _jobs = null!;
+    private long _instance;
+
+    public async Task InitializeAsync()
+    {
+        _silo = await HttpTestSilo.StartAsync(_group, options => options.OperatorToken = OperatorToken);
+        _jobs = new JobGroup(_group.Log);
+        _instance = _group.Log.Create(ttl: 24 * Hour, metadata: "shop-7f9c/worker-1");
+        // Read the clock only after the silo has started, because the page shows the remaining time in minutes and a
+        // slow start would change that value.
+        _now = DateTimeOffset.UtcNow;
+    }
+
+    public async Task DisposeAsync()
+    {
+        await _silo.DisposeAsync();
+        await _group.DisposeAsync();
+    }
+
+    [ChromiumFact]
+    public async Task Each_job_shows_its_next_run_and_the_outcomes_of_its_recent_runs()
+    {
+        Schedule(Billing, "0 2 * * * Europe/Berlin", TimeSpan.FromHours(5));
+        Run(Billing, hoursAgo: 30, RunOutcome.Succeeded);
+        Run(Billing, hoursAgo: 6, RunOutcome.Failed, $"IOException: Not sent. ---> SmtpException: no route to the mail server (trace {Guid.Empty:N})");
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
+        ILocator row = page.GetByRole(AriaRole.Row, new() { Name = Billing });
+        await Expect(row).ToContainTextAsync("0 2 * * * Europe/Berlin");
+        await Expect(row).ToContainTextAsync("in 4 h 59 min");
+        await Expect(row).ToContainTextAsync("failed");
+        await Expect(row).ToContainTextAsync("SmtpException: no route to the mail server");
+        string nextRun = _now.AddHours(5).ToLocalTime().ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture);
+        await Expect(row.Locator("time").First).ToHaveAttributeAsync("title", nextRun);
+        await Expect(row).ToContainTextAsync("shop-7f9c/worker-1");
+        await Expect(row.GetByRole(AriaRole.Img, new() { Name = "Last 2 runs: 1 succeeded, 1 failed" })).ToBeVisibleAsync();
+
+        await page.GetByRole(AriaRole.Link, new() { Name = Billing }).ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Recent runs" })).ToContainTextAsync("no route to the mail server");
+    }
+
+    [ChromiumFact]
+    public async Task A_failed_job_is_found_beyond_the_first_page()
+    {
+        for (int tenant = 100; tenant < 160; tenant++)
+            Schedule($"billing/tenant-{tenant}", "@daily", TimeSpan.FromHours(5));
+        Run("billing/tenant-159", hoursAgo: 6, RunOutcome.Failed, "<b>no printer</b>");
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(50);
+
+        await page.GetByLabel("Only failed jobs").CheckAsync();
+
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(1);
+        await Expect(page.Locator("tbody tr")).ToContainTextAsync("<b>no printer</b>");
+    }
+
+    [ChromiumFact]
+    public async Task The_jobs_of_all_tenants_are_found_paused_and_resumed_together()
+    {
+        for (int tenant = 100; tenant < 160; tenant++)
+            Schedule($"billing/tenant-{tenant}", "@daily", TimeSpan.FromHours(5));
+        Schedule("stock/count", "@daily", TimeSpan.FromHours(5));
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/find/TENANT-15"));
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Jobs" }).Locator("tbody tr")).ToHaveCountAsync(10);
+        await page.EvaluateAsync("location.hash = '#/jobs?prefix=billing%2F'");
+        await DoAsync(page, "Pause all…", "Pause jobs");
+        Assert.Equal((true, false), (_jobs.Info("billing/tenant-159")!.Paused, _jobs.Info("stock/count")!.Paused));
+        await DoAsync(page, "Resume all…", "Resume jobs");
+        Assert.False(_jobs.Info("billing/tenant-159")!.Paused);
+    }
+
+    [ChromiumFact]
+    public async Task A_run_in_progress_links_to_the_holder_of_its_lock()
+    {
+        Schedule(Billing, "@daily", TimeSpan.FromHours(5));
+        Start(Billing, hoursAgo: 1);
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
+        await page.GetByRole(AriaRole.Link, new() { Name = "running for" }).ClickAsync();
+        await Expect(page.Locator(".answer")).ToContainTextAsync("shop-7f9c/worker-1");
+        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "Force release…" })).ToBeEnabledAsync();
+    }
+
+    [ChromiumFact]
+    public async Task A_job_can_be_run_paused_resumed_and_removed_in_the_console()
+    {
+        Schedule(Billing, "@daily", TimeSpan.FromHours(5));
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/billing%2Fnightly"));
+        ILocator facts = page.Locator(".facts");
+        await Expect(Button(page, "Remove…")).ToBeDisabledAsync();
+        await DoAsync(page, "Run now…", "Run job");
+        await Expect(facts).ToContainTextAsync("manual run requested");
+        await DoAsync(page, "Pause…", "Pause job");
+        await Expect(facts).ToContainTextAsync("paused");
+        await DoAsync(page, "Resume…", "Resume job");
+        await Expect(facts).Not.ToContainTextAsync("paused");
+
+        _group.Log.End(_instance);
+        await DoAsync(page, "Remove…", "Remove job");
+        await Expect(page.Locator(".answer")).ToHaveTextAsync("This job does not exist.");
+    }
+
+    [ChromiumFact]
+    public async Task A_failed_run_can_be_rerun_from_the_list_of_runs()
+    {
+        Schedule(Billing, "@daily", TimeSpan.FromHours(5));
+        Run(Billing, hoursAgo: 6, RunOutcome.Failed, "no printer");
+        _group.UnixMs = _now.ToUnixTimeMilliseconds();
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/billing%2Fnightly"));
+
+        await Button(page.GetByRole(AriaRole.Table, new() { Name = "Recent runs" }), "Rerun…").ClickAsync();
+        await Button(page, "Rerun job").ClickAsync();
+
+        await Expect(page.Locator(".facts")).ToContainTextAsync("rerun of");
+        JobInfo job = _jobs.Info(Billing)!;
+        Assert.Equal((job.Runs[0].DueUnixMs, 2), (job.Pending.DueUnixMs, job.Pending.Attempt));
+    }
+
+    [ChromiumFact]
+    public async Task Last_nights_failure_is_found_among_100_successes_read_and_rerun()
+    {
+        const string Trace = "System.IO.IOException: <b>no printer</b>\n   at Shop.Billing.PrintAsync() in Billing.cs:line 42";
+        Schedule(Billing, "*/5 * * * *", TimeSpan.FromMinutes(5));
+        long night = _now.AddHours(-9).ToUnixTimeMilliseconds();
+        _jobs.Fail(_instance, night, Billing, Trace);
+        for (int i = 1; i <= 100; i++)
+            Succeed(night + (i * 300_000));
+        _group.UnixMs = _now.ToUnixTimeMilliseconds();
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
+        await Expect(page.GetByRole(AriaRole.Img, new() { Name = "Last 20 runs: 20 succeeded" })).ToBeVisibleAsync();
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "1 unresolved failure" }).ClickAsync();
+        ILocator row = page.GetByRole(AriaRole.Table, new() { Name = "Unresolved failures" }).Locator("tbody");
+        await Expect(row).ToContainTextAsync("9 h ");
+        await row.GetByText("Stack trace").ClickAsync();
+        await Expect(row.Locator("pre")).ToBeVisibleAsync();
+        await Expect(row.Locator("pre")).ToHaveTextAsync(Trace);
+        await DoAsync(page, "Rerun…", "Rerun failure");
+        await Expect(row).ToContainTextAsync("retrying");
+
+        Assert.Equal((night, 2), (_jobs.Info(Billing)!.Pending.DueUnixMs, _jobs.Info(Billing)!.Pending.Attempt));
+        await page.GotoAsync("about:blank");
+        Succeed(night);
+        await page.GotoAsync(new Uri(_silo.Address, "#/failures").AbsoluteUri);
+        await Expect(page.Locator(".empty")).ToHaveTextAsync("There are no unresolved failures.");
+
+        void Succeed(long due)
+        {
+            _jobs.NowMs = Math.Max(_jobs.NowMs, due);
+            Assert.Equal(ErrorCode.Ok, _jobs.Start(_instance, due, job: Billing).Result.Error);
+            _jobs.End(_instance, RunOutcome.Succeeded, job: Billing);
+        }
+    }
+
+    [ChromiumFact]
+    public async Task Selected_failures_are_dismissed_and_all_others_are_rerun_beyond_the_first_page()
+    {
+        string[] tenants = ["billing/a", "billing/b"];
+        long night = _now.AddHours(-9).ToUnixTimeMilliseconds();
+        Array.ForEach(tenants, job => Schedule(job, "1m", TimeSpan.FromMinutes(1)));
+        for (int i = 0; i < 60; i++)
+            _jobs.Fail(_instance, night + (i * 60_000), tenants[i % 2]);
+        _group.UnixMs = _now.ToUnixTimeMilliseconds();
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/failures"));
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(50);
+
+        await page.GetByRole(AriaRole.Checkbox).Nth(0).CheckAsync();
+        await page.GetByRole(AriaRole.Checkbox).Nth(1).CheckAsync();
+        await DoAsync(page, "Dismiss selected…", "Dismiss failures");
+        await DoAsync(page, "Rerun all…", "Rerun failures");
+
+        Assert.All(tenants.Select(name => _jobs.Info(name)!), job => Assert.Equal(
+            Enumerable.Range(0, 29).Select(i => job.Pending.DueUnixMs + (i * 120_000)), job.AlsoPending.Prepend(job.Pending).Select(run => run.DueUnixMs)));
+    }
+
+    [ChromiumTheory]
+    [InlineData("Pause…", "Pause job", 2, 0)]
+    [InlineData("Stop run…", "Stop run", 2, 0)]
+    [InlineData("Dismiss…", "Dismiss failure", 1, 1)]
+    public async Task A_dialog_lists_the_runs_that_still_start_and_cancels_them_on_request(string button, string confirm, int listed, int left)
+    {
+        IPage page = await OpenJobWithTwoRerunsAsync();
+
+        await Button(page, button).ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync($"{listed} waiting run{(listed == 1 ? "" : "s")} will still start");
+        await page.GetByLabel("Also cancel the waiting runs").CheckAsync();
+        await Button(page, confirm).ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Waiting runs" }).Locator("tbody tr")).ToHaveCountAsync(left);
+        Assert.Equal(left == 0, _jobs.Info()!.Pending is null);
+    }
+
+    [ChromiumTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Pausing_all_jobs_cancels_their_waiting_runs_only_on_request(bool cancels)
+    {
+        string[] names = ["billing/a", "billing/b", "stock/count"];
+        foreach (string name in names)
+        {
+            Schedule(name, "@daily", TimeSpan.FromHours(5));
+            _jobs.Change(JobChange.RunNow, name);
+        }
+        _jobs.Change(JobChange.Pause, "billing/b");
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs?prefix=billing%2F"));
+
+        await Button(page, "Pause all…").ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("2 waiting runs will still start");
+        await page.GetByLabel("Also cancel the waiting runs").SetCheckedAsync(cancels);
+        await Button(page, "Pause jobs").ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
+        Assert.Equal([true, true, false], names.Select(name => _jobs.Info(name)!.Paused));
+        Assert.Equal([cancels, cancels, false], names.Select(name => _jobs.Info(name)!.Pending is null));
+    }
+
+    [ChromiumFact]
+    public async Task Before_the_upgrade_is_confirmed_a_dialog_lists_the_waiting_runs_and_names_the_required_level()
+    {
+        await DisposeAsync();
+        _group = new(state: CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: FeatureLevels.JobCancellation - 1));
+        await InitializeAsync();
+        IPage page = await OpenJobWithTwoRerunsAsync();
+        await Expect(Button(page, "Cancel waiting runs…")).ToBeDisabledAsync();
+        await Expect(Button(page, "Cancel…").First).ToBeDisabledAsync();
+
+        foreach (string button in (string[])["Pause…", "Stop run…", "Dismiss…"])
+        {
+            await Button(page, button).ClickAsync();
+            ILocator dialog = page.GetByRole(AriaRole.Dialog);
+            await Expect(dialog).ToContainTextAsync("will still start");
+            await Expect(dialog).ToContainTextAsync("requires feature level 15");
+            await Expect(dialog.GetByRole(AriaRole.Checkbox)).ToHaveCountAsync(0);
+            await page.Keyboard.PressAsync("Escape");
+        }
+    }
+
+    [ChromiumFact]
+    public async Task One_or_all_waiting_runs_can_be_canceled()
+    {
+        IPage page = await OpenJobWithTwoRerunsAsync();
+        long second = _jobs.Info()!.AlsoPending[0].DueUnixMs;
+
+        await DoAsync(page, "Cancel waiting runs…", "Keep runs");
+        await Button(page, "Cancel…").First.ClickAsync();
+        await Button(page, "Cancel run").ClickAsync();
+        await Expect(Button(page, "Cancel…")).ToHaveCountAsync(1);
+        Assert.Equal(second, _jobs.Info()!.Pending.DueUnixMs);
+
+        await DoAsync(page, "Cancel waiting runs…", "Cancel runs");
+        Assert.Null(_jobs.Info()!.Pending);
+    }
+
+    [ChromiumFact]
+    public async Task A_skipped_due_time_can_be_run()
+    {
+        Schedule(JobGroup.Job, "@hourly", TimeSpan.FromHours(1));
+        long due = _now.AddHours(-3).ToUnixTimeMilliseconds();
+        _group.UnixMs = _jobs.NowMs = _now.ToUnixTimeMilliseconds();
+        SkippedRuns range = new() { FirstDueUnixMs = due, LastDueUnixMs = due + 3_600_000, Count = 2 };
+        _jobs.Report(_instance, new DueTimeReport { ScheduleVersion = _jobs.Info()!.ScheduleVersion, Skipped = { range } });
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/nightly"));
+
+        await DoAsync(page, "Run…", "Run job");
+
+        Assert.Equal((range.LastDueUnixMs, true), (_jobs.Info()!.Pending.DueUnixMs, _jobs.Info()!.Pending.Rerun));
+    }
+
+    [ChromiumFact]
+    public async Task The_counts_cover_all_pages_and_are_reachable_on_a_phone()
+    {
+        for (int tenant = 100; tenant < 160; tenant++)
+            Schedule($"billing/tenant-{tenant}", "@daily", TimeSpan.FromHours(5));
+        Run("billing/tenant-159", hoursAgo: 6, RunOutcome.Failed, "no printer");
+        Start("billing/tenant-158", hoursAgo: 1);
+        _jobs.Change(JobChange.RunNow, "billing/tenant-157");
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/sessions"));
+        await page.SetViewportSizeAsync(360, 740);
+        ILocator tab = page.GetByRole(AriaRole.Link, new() { Name = "Jobs", Exact = true });
+        await Expect(tab).ToBeInViewportAsync(new() { Ratio = 1 });
+
+        await tab.ClickAsync();
+        await Expect(page.Locator(".job-counts b")).ToHaveTextAsync(["1", "1", "1"]);
+        await Expect(page.Locator(".job-counts")).ToBeInViewportAsync(new() { Ratio = 1 });
+        await page.Locator(".job-counts a").First.ClickAsync();
+
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(1);
+        await Expect(page.Locator("tbody tr")).ToContainTextAsync("tenant-159");
+    }
+
+    [ChromiumFact]
+    public async Task A_stack_trace_uses_the_width_of_the_table_and_dropped_failures_are_counted()
+    {
+        Schedule(Billing, "1m", TimeSpan.FromMinutes(1));
+        for (int i = 0; i < 53; i++)
+            _jobs.Fail(_instance, _now.AddMinutes(i - 60).ToUnixTimeMilliseconds(), Billing, $"IOException\n   at Shop.{new string('a', 230)}()");
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/failures"));
+
+        await page.GetByText("Stack trace").First.ClickAsync();
+
+        await Expect(page.Locator(".note")).ToContainTextAsync("dropped 3 earlier failures");
+        float available = (await page.Locator("h1").BoundingBoxAsync())!.Width;
+        Assert.InRange((await page.Locator("pre").First.BoundingBoxAsync())!.Width, 0.9 * available, available);
+        Assert.True(await page.Locator("pre").First.EvaluateAsync<bool>("pre => pre.scrollWidth > pre.clientWidth"));
+    }
+
+    [ChromiumFact]
+    public async Task The_first_run_of_a_manual_job_is_described_correctly_and_can_be_stopped()
+    {
+        Schedule(Billing, "@manual", next: null);
+        Start(Billing, hoursAgo: 1);
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/billing%2Fnightly"));
+        await Expect(page.Locator(".facts")).ToContainTextAsync("on request");
+        await Expect(page.Locator(".empty")).ToHaveTextAsync("The first run is in progress.");
+
+        await DoAsync(page, "Stop run…", "Stop run");
+
+        await Expect(page.Locator(".facts")).ToContainTextAsync("stop requested");
+    }
+
+    [ChromiumFact]
+    public async Task Job_actions_are_enabled_only_for_users_with_the_required_permission()
+    {
+        await SendAsOperatorAsync("PUT", "/v1/access", """
+            {"roles":[{"name":"viewer","grants":[{"permissions":["observe"],"prefix":"billing/"}]},{"name":"worker","grants":[{"permissions":["hold"],"prefix":"billing/"}]}],
+            "bindings":[{"role":"viewer","identities":["vera","will"]},{"role":"worker","identities":["will"]}],"enabled":true}
+            """);
+        _instance = (await _group.ExecuteAsync(
+            new Command { CreateSession = new CreateSession { TtlUs = Hour }, Identity = new Identity { Name = "operator", Operator = true } }, default))
+                .Result.SessionId;
+        Schedule(Billing, "@daily", TimeSpan.FromHours(5));
+        Schedule("stock/count", "@daily", TimeSpan.FromHours(5));
+        foreach ((string who, bool mayRun) in new[] { ("vera", false), ("will", true) })
+        {
+            string token = (await SendAsOperatorAsync("POST", "/v1/access/tokens", $$"""{"identity":"{{who}}"}""")).Json.GetProperty("token").GetString()!;
+            IPage page = await chromium.OpenAsync(_silo.Address);
+            await page.EvaluateAsync("token => { sessionStorage.setItem('coordinator.token', token); location.hash = '#/jobs'; location.reload(); }", token);
+            await Expect(page.GetByRole(AriaRole.Table)).ToContainTextAsync(Billing);
+            await Expect(page.GetByRole(AriaRole.Table)).Not.ToContainTextAsync("stock/count");
+            await Expect(Button(page, "Pause…")).ToBeDisabledAsync();
+            await Expect(Button(page, "Run now…")).ToBeEnabledAsync(new() { Enabled = mayRun });
+        }
+    }
+
+    private static ILocator Button(IPage page, string name) => page.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });
+
+    private static ILocator Button(ILocator within, string name) => within.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });
+
+    private static async Task DoAsync(IPage page, string button, string confirm)
+    {
+        await Button(page, button).ClickAsync();
+        await Button(page, confirm).ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
+    }
+
+    /// <summary>Opens a running job that has a rerun of its only failure and a rerun of another time waiting.</summary>
+    private Task<IPage> OpenJobWithTwoRerunsAsync()
+    {
+        Schedule(JobGroup.Job, "@hourly", TimeSpan.FromHours(1));
+        long due = _now.AddHours(-3).ToUnixTimeMilliseconds();
+        _jobs.Fail(_instance, due);
+        Start(JobGroup.Job, hoursAgo: 1);
+        _group.UnixMs = _jobs.NowMs = _now.ToUnixTimeMilliseconds();
+        _jobs.Rerun(due);
+        _jobs.Rerun(due - 3_600_000);
+        return chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/nightly"));
+    }
+
+    private void Schedule(string job, string schedule, TimeSpan? next)
+    {
+        ApplyResult put = _group.Log.Apply(new Command
+        {
+            SessionId = _instance,
+            Identity = new Identity { Name = "operator", Operator = true },
+            PutJob = new PutJob { Name = job, Schedule = schedule, NextDueUnixMs = (_now + next)?.ToUnixTimeMilliseconds() ?? 0, AsOfUnixMs = 1 },
+        });
+        Assert.Equal(ErrorCode.Ok, put.Result.Error);
+    }
+
+    private void Start(string job, int hoursAgo)
+    {
+        JobInfo info = _jobs.Info(job)!;
+        AcquireLock claim = JobGroup.Claim((_now - TimeSpan.FromHours(hoursAgo)).ToUnixTimeMilliseconds(), info.ScheduleVersion, job: job);
+        (claim.Label, claim.Run.AsOfUnixMs, claim.Run.NextDueUnixMs) = ("shop-7f9c/worker-1", claim.Run.DueUnixMs, info.NextDueUnixMs);
+        Assert.Equal(ErrorCode.Ok, _group.Log.Acquire(_instance, claim).Result.Error);
+    }
+
+    private void Run(string job, int hoursAgo, RunOutcome outcome, string message = "")
+    {
+        Start(job, hoursAgo);
+        long end = _group.Log.State.LogTimeUs + 60 * StateGroup.Second;
+        Assert.Equal(
+            ErrorCode.Ok,
+            _jobs.End(_instance, outcome, message: outcome is RunOutcome.Failed ? message : "", job: job, stamp: end).Result.Error);
+    }
+
+    private async Task<HttpReply> SendAsOperatorAsync(string method, string path, string json)
+    {
+        HttpReply response = await _silo.SendAsync(method, path, json, request => request.Headers.Authorization = new("Bearer", OperatorToken));
+        Assert.Null(response.Code);
+        return response;
+    }
+}

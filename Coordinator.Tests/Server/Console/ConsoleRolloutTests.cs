@@ -1,0 +1,99 @@
+using Coordinator.Configuration;
+using Coordinator.Tests.Integrations;
+using Coordinator.Tests.Integrations.Configuration;
+using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
+
+namespace Coordinator.Tests.Server;
+
+/// <summary>
+/// Tests how the console shows, drops and publishes rollouts that are active for only some application instances.
+/// </summary>
+[Trait("Category", "Long")]
+[Trait("Category", "Extended")]
+[Trait("Category", "Processes")]
+public sealed class ConsoleRolloutTests(ChromiumFixture chromium, InProcessGroupFixture group)
+    : IClassFixture<ChromiumFixture>, IClassFixture<InProcessGroupFixture>
+{
+    [ChromiumFact]
+    public async Task A_password_is_listed_only_after_a_click_and_the_editor_validates()
+    {
+        await group.Client.Configuration.PutAsync("edit/Shop/Items", "5");
+        await group.Client.Configuration.PutAsync("edit/Shop/Db", "Host=db;Password=hunter2");
+        await using ShopApplication application = await ShopApplication.StartAsync("edit", group.Address);
+
+        IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/config/edit%2FShop%2F"));
+        await Expect(page.GetByText("Reveal")).ToBeVisibleAsync();
+        Assert.DoesNotContain("hunter2", await page.ContentAsync(), StringComparison.Ordinal);
+        await page.GetByText("Reveal").ClickAsync();
+        await Expect(page.GetByText("hunter2")).ToBeVisibleAsync();
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "Items" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Edit" }).ClickAsync();
+        await page.Locator("textarea").FillAsync("2O");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Save over" }).ClickAsync();
+        ILocator skip = page.GetByRole(AriaRole.Button, new() { Name = "Save without validation" });
+        await Expect(skip).ToBeVisibleAsync();
+        Assert.Equal(5, application.Shop.Items);
+        await skip.ClickAsync();
+        await Expect(page.Locator("pre.value")).ToHaveTextAsync("2O");
+
+        await page.GotoAsync($"{group.Address}/#/releases");
+        await Expect(page.GetByText("invalid options: ShopOptions")).ToBeVisibleAsync();
+        await page.GotoAsync($"{group.Address}/#/");
+        await Expect(page.Locator(".verdict")).ToContainTextAsync("ShopOptions cannot be created on 1 instance");
+        await page.CloseAsync();
+    }
+
+    [ChromiumFact]
+    public async Task A_deletion_that_leaves_invalid_options_needs_a_second_confirmation()
+    {
+        await group.Client.Configuration.PutAsync("delete/Shop", """{"Items":0}""");
+        await group.Client.Configuration.PutAsync("delete/Shop/Items", "5");
+        await using ShopApplication application = await ShopApplication.StartAsync("delete", group.Address);
+
+        IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/key/delete%2FShop%2FItems"));
+        await page.GetByRole(AriaRole.Button, new() { Name = "Delete…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Delete key" }).ClickAsync();
+        ILocator skip = page.GetByRole(AriaRole.Button, new() { Name = "Delete without validation" });
+        await Expect(skip).ToBeVisibleAsync();
+        Assert.NotNull(await group.Client.Configuration.GetAsync("delete/Shop/Items"));
+
+        await skip.ClickAsync();
+        await Expect(page.GetByText("This key does not exist.")).ToBeVisibleAsync();
+        await page.CloseAsync();
+    }
+
+    [ChromiumFact]
+    public async Task An_active_rollout_is_shown_with_its_status_and_can_be_dropped_or_published()
+    {
+        await group.Client.Configuration.PutAsync("shop/Shop/Items", "5");
+        await using ShopApplication canary = await ShopApplication.StartAsync("shop", group.Address, "canary");
+        await using ShopApplication other = await ShopApplication.StartAsync("shop", group.Address);
+        await using ShopApplication unrelated = await ShopApplication.StartAsync("stock", group.Address, "canary");
+        await group.Client.Configuration.ReleaseAsync("stock", [new("Limit", "100")], options: new ReleaseOptions { SkipValidation = true });
+        await group.Client.Configuration.ReleaseAsync("shop", [new("Shop:Items", "6"), new("Shop:Name", "new")], first: "canary");
+
+        IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/releases"));
+        ILocator row = page.GetByRole(AriaRole.Row, new() { Name = "shop/" }).First;
+        await Expect(row).ToContainTextAsync("Shop/Items 5 → 6");
+        await Expect(row).ToContainTextAsync("Shop/Name not set → new");
+        await Expect(row).ToContainTextAsync("canary");
+        await Expect(row).ToContainTextAsync("1 of 1 healthy");
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Instances" })).ToContainTextAsync("canary");
+
+        await row.GetByRole(AriaRole.Button, new() { Name = "Drop…" }).ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Drop rollout" }).ClickAsync();
+
+        await Expect(row).ToContainTextAsync("dropped");
+        Assert.Equal("5", (await group.Client.Configuration.GetAsync("shop/Shop/Items"))!.GetString());
+
+        await group.Client.Configuration.ReleaseAsync("shop", [new("Shop:Items", "7")], first: "canary");
+        await row.GetByRole(AriaRole.Button, new() { Name = "Publish…" }).ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("Shop/Items 5 → 7");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Publish rollout" }).ClickAsync();
+
+        await Expect(row).ToContainTextAsync("all instances");
+        Assert.Equal("7", (await group.Client.Configuration.GetAsync("shop/Shop/Items"))!.GetString());
+    }
+}

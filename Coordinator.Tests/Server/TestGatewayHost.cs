@@ -1,0 +1,20 @@
+using Coordinator.Peers;
+using Coordinator.Replica.State;
+
+namespace Coordinator.Tests.Server;
+
+/// <summary>The host of an in-memory gateway, whose facts a test can change.</summary>
+internal sealed class TestGatewayHost : IGatewayHost
+{
+    public bool IsStarted { get; set; } = true;
+
+    public IReadOnlyList<SiloEncryptionKeyId> SecretKeys { get; set; } = [];
+
+    public Func<LongWaits?> LongWaits { get; set; } = () => null;
+
+    public bool HasStartedPeers() => IsStarted;
+
+    public IReadOnlyList<SiloEncryptionKeyId> GetSecretKeys() => SecretKeys;
+
+    public LongWaits? GetLongWaits() => LongWaits();
+}

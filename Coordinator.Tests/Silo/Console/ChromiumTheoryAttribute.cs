@@ -1,8 +1,0 @@
-namespace Coordinator.Tests.Silo;
-
-/// <inheritdoc cref="ChromiumFactAttribute"/>
-[AttributeUsage(AttributeTargets.Method)]
-internal sealed class ChromiumTheoryAttribute : TheoryAttribute
-{
-    public ChromiumTheoryAttribute() => Skip = new ChromiumFactAttribute().Skip;
-}
