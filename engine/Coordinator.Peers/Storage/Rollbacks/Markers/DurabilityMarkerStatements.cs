@@ -28,7 +28,7 @@ internal static class DurabilityMarkerStatements
     private const string HasOtherOrigin = $"w.system_id <> ({DatabaseOid} | w.xmin::text::bigint)";
 
     /// <summary>Selects the marker whose key is in the row <c>v</c>.</summary>
-    private static readonly string Marker = LatestRowLookup.One(Table, "group_id = v.group_id AND peer_id = v.peer_id", "storage_id", "v.storage_id");
+    private static readonly string LatestMarker = LatestRowLookup.One(Table, "group_id = v.group_id AND peer_id = v.peer_id", "storage_id", "v.storage_id");
 
     /// <summary>
     /// Reads a durability marker, or returns <see langword="null"/> if the table has no row for the marker.
@@ -119,7 +119,7 @@ internal static class DurabilityMarkerStatements
             $"""
             INSERT INTO {Table} AS w (group_id, peer_id, storage_id, epoch, write_seq, system_id, timeline, lsn, checksum, verdict_checksum)
             SELECT v.group_id, -v.peer_id, v.storage_id, m.epoch, 0, {DatabaseOid} | (txid_current() & 4294967295), $4, $5, 0, 0
-            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) AS v (group_id, peer_id, storage_id), LATERAL ({Marker}) AS m
+            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) AS v (group_id, peer_id, storage_id), LATERAL ({LatestMarker}) AS m
             ON CONFLICT (group_id, peer_id, storage_id) DO UPDATE SET
                 system_id = excluded.system_id, epoch = excluded.epoch, timeline = excluded.timeline, lsn = excluded.lsn
             WHERE {HasOtherOrigin} OR (w.epoch, w.timeline, w.lsn) <> (excluded.epoch, excluded.timeline, excluded.lsn)
@@ -135,7 +135,7 @@ internal static class DurabilityMarkerStatements
         var command = new NpgsqlBatchCommand(
             $"""
             WITH wanted AS MATERIALIZED (
-                SELECT v.*, (SELECT place FROM ({Marker}) AS w WHERE w.epoch <= v.epoch AND w.write_seq <= v.write_seq) AS place
+                SELECT v.*, (SELECT place FROM ({LatestMarker}) AS w WHERE w.epoch <= v.epoch AND w.write_seq <= v.write_seq) AS place
                 FROM unnest(
                     $1::int[], $2::bigint[], $3::uuid[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bigint[], $8::bigint[], $9::int[], $10::int[])
                     WITH ORDINALITY AS v ({MarkColumns}, ordinal)
@@ -187,7 +187,7 @@ internal static class DurabilityMarkerStatements
             $"""
             SELECT w.epoch, w.write_seq
             FROM unnest($1::int[], $2::bigint[], $3::uuid[]) WITH ORDINALITY AS v (group_id, peer_id, storage_id, ordinal),
-                LATERAL ({Marker}) AS w
+                LATERAL ({LatestMarker}) AS w
             ORDER BY v.ordinal
             """);
         AddKeys(command, rows);
