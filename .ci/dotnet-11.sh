@@ -1,4 +1,4 @@
-# The shard dotnet-11 of .ci/run. It has its own build and its own installation of .NET, whose only runtime is version 11.
+# The shard dotnet-11 of .ci/run. It has its own build, and an installation of .NET whose only runtime is version 11.
 dotnet11=$PWD/artifacts/dotnet-11
 
 test_dotnet_11() {
@@ -53,8 +53,8 @@ on_dotnet_11() {
     DOTNET_STARTUP_HOOKS=$dotnet11/build/bin/VersionRecorder/debug/VersionRecorder.dll COORDINATOR_LOADED_VERSIONS=$dotnet11/loaded "$@"
 }
 
-# Prints what the processes loaded, and fails unless they loaded the selected versions. The test process is testhost, and
-# application instances run as Coordinator.Tests. The server and coordctl keep the packages that they ship with.
+# Prints what the processes loaded, and fails unless they loaded the selected versions. The test process is testhost,
+# and application instances run as Coordinator.Tests. The server and coordctl keep their own package references.
 check_loaded_versions() {
   local loaded program code=0 sdk='^(dotnet|vstest.console|datacollector) '
   loaded=$(find "$dotnet11/loaded" -type f -exec cat {} + | grep -vE "$sdk" | sort)
