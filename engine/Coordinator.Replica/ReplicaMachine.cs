@@ -147,9 +147,9 @@ public sealed class ReplicaMachine
     /// of a group if no work is pending and nothing expires soon. The log time clock loses no time at that interval
     /// (safety rule 11). The value is always false without <see cref="ReplicaOptions.SinglePeerEpochCheckUs"/>.
     /// </summary>
-    public bool CanTickSlowly => IsRunningSingleLeader && HasNoWorkInProgress && !HasDeadlineSoon;
+    public bool CanTickSlowly => IsIdleSingleLeader && HasNoWorkInProgress && !HasDeadlineSoon;
 
-    private bool IsRunningSingleLeader => IsSinglePeer && Service == ServiceState.Running && Raft.IsLeaderAtRest;
+    private bool IsIdleSingleLeader => IsSinglePeer && Service == ServiceState.Running && Raft.IsLeaderAtRest;
 
     private bool HasNoWorkInProgress =>
         _replica.Writes.InFlight is null

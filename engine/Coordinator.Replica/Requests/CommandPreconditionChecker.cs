@@ -20,8 +20,9 @@ internal sealed class CommandPreconditionChecker(ReplicaContext replica, Command
         if (FeatureLevels.Required(command) > replica.State.FeatureLevel)
             return (ErrorCode.MemberNotUpgraded, UnknownText(command));
 
-        // A retry of an executed command must get its first result (safety rule 14).
         (ErrorCode, string)? rejection = CheckLimitsAndDueTime(ticket);
+
+        // A retry of an executed command must get its first result (safety rule 14).
         return rejection is not null && !responses.MayHaveExecuted(command) ? rejection : null;
     }
 

@@ -171,8 +171,8 @@ internal sealed class ConfigCommands(ConfigStore store)
     // A null argument means that the version or revision is not checked. A missing key has version 0 and revision 0.
     private static bool IsAsExpected(ConfigRecord? record, long? version, long? modifyRevision)
     {
-        bool hasVersion = version is null || version == (record?.Version ?? 0);
-        bool hasRevision = modifyRevision is null || modifyRevision == (record?.ModifyRevision ?? 0);
-        return hasVersion && hasRevision;
+        bool matchesVersion = version is null || version == (record?.Version ?? 0);
+        bool matchesRevision = modifyRevision is null || modifyRevision == (record?.ModifyRevision ?? 0);
+        return matchesVersion && matchesRevision;
     }
 }

@@ -184,8 +184,8 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
 
         long dueMs = latest.Run.Due.DueMs;
         CompletedJobRun last = Past.FindLast(past => past.Run.Due.DueMs == dueMs)!;
-        bool isDismissed = dueMs <= SkippedToMs;
-        if (last.Outcome == Contracts.RunOutcome.Succeeded || isDismissed)
+        bool precedesResume = dueMs <= SkippedToMs;
+        if (last.Outcome == Contracts.RunOutcome.Succeeded || precedesResume)
             return null;
 
         bool hasAnotherAttempt = Run?.Due.DueMs == dueMs || FindWaiting(dueMs) is not null;

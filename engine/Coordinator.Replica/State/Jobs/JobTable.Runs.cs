@@ -321,7 +321,10 @@ internal sealed partial class JobTable
         return run;
     }
 
-    /// <summary>Returns whether a run replaces an earlier waiting run. Additional runs and reruns are exempt.</summary>
+    /// <summary>
+    /// Returns whether a run replaces a waiting run that was due earlier. An additional run replaces no other run, and
+    /// a waiting rerun is never replaced.
+    /// </summary>
     private static bool Supersedes(JobRunAttempt run, JobRunAttempt waiting) =>
         waiting.DueMs < run.DueMs && !run.IsAdditional && waiting.Kind != JobRunKind.Rerun;
 

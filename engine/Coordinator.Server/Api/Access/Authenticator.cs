@@ -55,8 +55,8 @@ internal sealed class Authenticator(
         if (context.Request.Headers.Authorization is not { Count: > 0 } header)
         {
             Caller caller = Caller.Of(context);
-            bool needsIdentity = options.RequireAuthentication && caller.Identity.Name.Length == 0;
-            if (needsIdentity && !AllowsAnonymous(context))
+            bool lacksRequiredIdentity = options.RequireAuthentication && caller.Identity.Name.Length == 0;
+            if (lacksRequiredIdentity && !AllowsAnonymous(context))
                 return (null, ErrorCode.Unauthenticated, "");
 
             return (caller, ErrorCode.Ok, "");
