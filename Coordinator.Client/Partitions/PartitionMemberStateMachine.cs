@@ -223,8 +223,8 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         // Failures and recoveries also wait for the settling period, because a shared cause affects all members. After
         // an exit, the period covers the moment between the end of the session and the stop of the instance.
         bool hasJoinedOrLeft = wasMember != isMember || hasExited;
-        bool haveFailuresChanged = wasMember && isMember && !current.Record.Failing.SetEquals(former.Record.Failing);
-        if (hasJoinedOrLeft || (_isSettled && haveFailuresChanged))
+        bool haveFailuresChangedWhileSettled = _isSettled && wasMember && isMember && !current.Record.Failing.SetEquals(former.Record.Failing);
+        if (hasJoinedOrLeft || haveFailuresChangedWhileSettled)
         {
             _settlesAt = now + settings.SettlingPeriod;
             _isSettled = false;

@@ -45,13 +45,14 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
         if (!_copies.TryGetValue(database, out Copy? copy))
             return null;
 
-        string option = $"Coordinator:Orleans:Databases:{database}";
         if (copy.FindCloneSource(database) is { } source)
-            return $"It contains the data of database {source}. Correct {option}, or empty the database if it is a clone.";
+            return $"It contains the data of database {source}. Correct {Option()}, or empty the database if it is a clone.";
         if (_recent is { } recent && copy.IsReplaced(database, recent.Voters))
-            return $"The cluster uses another database under this name. Stop this server if it was replaced, or correct {option}.";
+            return $"The cluster uses another database under this name. Stop this server if it was replaced, or correct {Option()}.";
 
         return null;
+
+        string Option() => $"Coordinator:Orleans:Databases:{database}";
     }
 
     /// <summary>Returns whether the database was last seen with a copy that counts toward the quorum.</summary>

@@ -73,8 +73,8 @@ internal sealed class SiloPoller(
 
             // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
             bool acceptsButDoesNotRespond = port == PortProbeResult.Open && !response.IsCompletedSuccessfully;
-            bool hasFailedRepeatedly = response.IsFaulted && probe >= ProbesOfLostPoll;
-            bool hasStaleConnections = acceptsButDoesNotRespond && (hasReturned || hasFailedRepeatedly);
+            bool hasFailedAfterSeveralProbes = response.IsFaulted && probe >= ProbesOfLostPoll;
+            bool hasStaleConnections = acceptsButDoesNotRespond && (hasReturned || hasFailedAfterSeveralProbes);
             if (options.OwnsMembership && hasStaleConnections && SiloDisconnectMonitor.TryClose(services, other))
             {
                 forwarded.Fail(other);

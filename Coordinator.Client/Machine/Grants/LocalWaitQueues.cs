@@ -88,14 +88,15 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
     /// </summary>
     public bool CanSend(AcquireOperation acquire) =>
         acquire.Queues.All(queue => queue.Admits(acquire))
-        && FitsWaitLimit(acquire)
+        && CanSendWithinWaitLimit(acquire)
         && acquire.Queues.All(queue => PassesWaiters(queue, acquire));
 
-    private bool FitsWaitLimit(AcquireOperation acquire)
+    private bool CanSendWithinWaitLimit(AcquireOperation acquire)
     {
         if (!NeedsSlot(acquire) || HasSlotFor(acquire))
             return true;
 
+        // Without a slot, the request is sent as a probe, which does not wait. A probe that failed waits for a slot.
         return acquire.SlotPlace is null && !IsAdditionalWait(acquire);
     }
 

@@ -48,8 +48,8 @@ internal sealed class MacProcessTree : UnixProcessTree
             return false;
 
         int group = GroupOf(process.Process.Id);
-        bool isInCommandGroup = group == GroupOf(0) || group == command;
-        return isInCommandGroup && !_before.Contains(process.Process);
+        bool isInOwnOrCommandGroup = group == GroupOf(0) || group == command;
+        return isInOwnOrCommandGroup && !_before.Contains(process.Process);
     }
 
     private static string RunPs(params string[] words)
