@@ -50,11 +50,11 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Peer
         _ = _peer.StopAfterAsync(context.Deactivated);
         return Task.CompletedTask;
 
-        void Deactivate(string reason) => context.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, reason));
+        void Deactivate(string reason) => context.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, reason), CancellationToken.None);
 
         void MigrateTo(SiloAddress silo)
         {
-            context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = silo });
+            context.Migrate(new Dictionary<string, object> { [IPlacementDirector.PlacementHintKey] = silo }, CancellationToken.None);
             _moving.Cancel();
         }
     }
