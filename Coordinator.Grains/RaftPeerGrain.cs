@@ -50,7 +50,8 @@ internal sealed class RaftPeerGrain(IReadOnlyList<OrleansRaftGroup> groups, Peer
         _ = _peer.StopAfterAsync(context.Deactivated);
         return Task.CompletedTask;
 
-        void Deactivate(string reason) => context.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, reason), CancellationToken.None);
+        void Deactivate(string reason) =>
+            context.Deactivate(new DeactivationReason(DeactivationReasonCode.ApplicationRequested, reason), CancellationToken.None);
 
         void MigrateTo(SiloAddress silo)
         {
