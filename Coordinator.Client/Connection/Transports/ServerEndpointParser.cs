@@ -34,8 +34,12 @@ internal static class ServerEndpointParser
         return to.GetLeftPart(UriPartial.Path).TrimEnd('/');
     }
 
-    private static bool TryParse(string? text, [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out Uri? uri) =>
-        Uri.TryCreate(text, UriKind.Absolute, out uri)
-        && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps)
-        && uri.Query.Length == 0 && uri.Fragment.Length == 0 && uri.UserInfo.Length == 0;
+    private static bool TryParse(string? text, [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out Uri? uri)
+    {
+        if (!Uri.TryCreate(text, UriKind.Absolute, out uri))
+            return false;
+
+        bool isHttp = uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps;
+        return isHttp && uri is { Query.Length: 0, Fragment.Length: 0, UserInfo.Length: 0 };
+    }
 }

@@ -135,9 +135,24 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 
     private static IEnumerable<string> FindMissing(GroupStatusView view, IPeerHost host) =>
         from member in view.Members
+        where member.Voter || member.Outgoing
         let fact = view.FactOf(member)
-        where (member.Voter || member.Outgoing) && (fact is null || !PeerStatusMapper.Runs(fact))
-        let absence = host.IsLoading(member) ? "loading" : "unreachable"
-        select $"{(view.Members.Count == 1 ? "the primary instance" : member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}")} "
-            + $"({(fact is null ? absence : $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':'))})";
+        where fact is null || !PeerStatusMapper.Runs(fact)
+        select $"{NameOf(member, view)} ({DescribeAbsence(member, fact, host)})";
+
+    private static string NameOf(MemberFact member, GroupStatusView view)
+    {
+        if (view.Members.Count == 1)
+            return "the primary instance";
+
+        return member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}";
+    }
+
+    private static string DescribeAbsence(MemberFact member, GroupFact? fact, IPeerHost host)
+    {
+        if (fact is not null)
+            return $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':');
+
+        return host.IsLoading(member) ? "loading" : "unreachable";
+    }
 }

@@ -120,13 +120,21 @@ internal static class ThirdPartyExportReader
     private static JsonProperty[] Members(JsonElement resource, string name) =>
         resource.TryGetProperty(name, out JsonElement data) && data.ValueKind == JsonValueKind.Object ? [.. data.EnumerateObject()] : [];
 
-    private static Setting OfKubernetes(string name, string value, bool isSecret) => new(SettingPath.Of(name), value)
+    private static Setting OfKubernetes(string name, string value, bool isSecret)
     {
-        Warning = name.EndsWith(".json", StringComparison.OrdinalIgnoreCase) || name.EndsWith(".env", StringComparison.OrdinalIgnoreCase)
-            ? $"the embedded file {name} is stored as one text value. To import its settings, run kubectl get {(isSecret ? "secret" : "configmap")} NAME "
-                + $"-o go-template='{{{{index .data \"{name}\"{(isSecret ? " | base64decode" : "")}}}}}' | coordctl config import - --prefix PREFIX"
-            : null,
-    };
+        Setting setting = new(SettingPath.Of(name), value);
+        bool isEmbeddedFile = name.EndsWith(".json", StringComparison.OrdinalIgnoreCase) || name.EndsWith(".env", StringComparison.OrdinalIgnoreCase);
+        if (!isEmbeddedFile)
+            return setting;
+
+        string kind = isSecret ? "secret" : "configmap";
+        string decoding = isSecret ? " | base64decode" : "";
+        return setting with
+        {
+            Warning = $"the embedded file {name} is stored as one text value. To import its settings, run kubectl get {kind} NAME "
+                + $"-o go-template='{{{{index .data \"{name}\"{decoding}}}}}' | coordctl config import - --prefix PREFIX",
+        };
+    }
 
     /// <summary>Reads the keys of Consul or etcd, whose values are Base64.</summary>
     private static List<Setting> OfStore(JsonElement pairs, bool isKeyEncoded)

@@ -133,11 +133,13 @@ internal sealed class InstanceHeartbeatExchanger(
         _isAlone = others.Count == 0;
         if (groups.IsReady && others.Exists(other => other.Role == FailoverRole.Primary))
             _warmUp ??= FailoverJitWarmUp.TrySendParametersAsync(databases.SharedConnections!, log);
-        // Also compare the members, because a restored table can reach the known version again.
+
         bool isRemoved = status == SiloStatus.Dead || (status is null && known.GetSiloStatus(own.SiloAddress) >= SiloStatus.Joining);
-        bool needsRefresh = isRemoved || version != known.Version.Value
-            || others.Count != known.Members.Values.Count(member => member.Status != SiloStatus.Dead && !member.SiloAddress.Equals(own.SiloAddress))
-            || (!_isAlone && Stopwatch.GetElapsedTime(_refreshedAt) >= RefreshInterval);
+        // Also compare the members, because a restored table can reach the known version again.
+        int knownOthers = known.Members.Values.Count(member => member.Status != SiloStatus.Dead && !member.SiloAddress.Equals(own.SiloAddress));
+        bool hasChanged = version != known.Version.Value || others.Count != knownOthers;
+        bool isRefreshDue = !_isAlone && Stopwatch.GetElapsedTime(_refreshedAt) >= RefreshInterval;
+        bool needsRefresh = isRemoved || hasChanged || isRefreshDue;
         if (needsRefresh)
             _refreshedAt = Stopwatch.GetTimestamp();
         return new HeartbeatReadResult(isRemoved ? [] : others, needsRefresh, (verdict, stopping) => TryMarkDeadAsync(verdict.Evidence, version, stopping))
