@@ -1,4 +1,3 @@
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Npgsql;
 using Orleans.Runtime;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text.Json;
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Registers;
 using Copy = Coordinator.Replica.Registers.PaxosRegisterAcceptor<Coordinator.Grains.MembershipRegisterContent>;

@@ -1,6 +1,6 @@
 using Coordinator.Peers.Storage;
 
-namespace Coordinator.Grains.Orleans;
+namespace Coordinator.Grains;
 
 /// <summary>The <see cref="LatestRowLookup"/> queries of the table <c>member</c>. Arguments are SQL.</summary>
 internal static class MemberRowLookup

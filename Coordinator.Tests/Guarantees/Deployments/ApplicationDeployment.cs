@@ -80,6 +80,9 @@ internal sealed class ApplicationDeployment(DeploymentKind kind, EarlierVersionB
             instance.Dispose();
         }
         _instances.Clear();
+
+        // A real instance is a process, so the next one does not inherit the connections of Orleans' own providers.
+        NpgsqlConnection.ClearAllPools();
     }
 
     public override async Task SignalLeaderAsync(UnixSignal signal)

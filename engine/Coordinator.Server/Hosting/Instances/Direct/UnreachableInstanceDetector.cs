@@ -1,6 +1,5 @@
 using System.Net;
 using Coordinator.Grains;
-using Coordinator.Grains.Orleans;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Npgsql;
