@@ -73,6 +73,40 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Theory]
+    [InlineData("SELECT", true)]
+    [InlineData("CREATE PUBLICATION green FOR ALL TABLES", false)]
+    [InlineData(
+        """
+        CREATE FUNCTION reject() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'DDL'; END $$;
+        CREATE EVENT TRIGGER reject ON ddl_command_start EXECUTE FUNCTION reject()
+        """,
+        false)]
+    public async Task An_existing_table_gets_its_storage_options_only_if_the_database_allows_DDL(string setup, bool expected)
+    {
+        string database = await server.CreateDatabaseAsync();
+        await OrleansTables.InstallAsync(server.ConnectionString(database), CancellationToken.None);
+        await using NpgsqlConnection connection = await server.ConnectAsync(database);
+        await ExecuteAsync(connection, "ALTER TABLE coordinator_orleans.member RESET (fillfactor)");
+        await ExecuteAsync(connection, setup);
+
+        await OrleansTables.InstallAsync(server.ConnectionString(database), CancellationToken.None);
+
+        Assert.Equal(expected, await HasStorageOptionsAsync(connection));
+    }
+
+    [Fact]
+    public async Task A_new_table_gets_its_storage_options_in_a_published_database()
+    {
+        string database = await server.CreateDatabaseAsync();
+        await using NpgsqlConnection connection = await server.ConnectAsync(database);
+        await ExecuteAsync(connection, "CREATE PUBLICATION green FOR ALL TABLES");
+
+        await OrleansTables.InstallAsync(server.ConnectionString(database), CancellationToken.None);
+
+        Assert.True(await HasStorageOptionsAsync(connection));
+    }
+
+    [Theory]
     [InlineData(false, true, true)]
     [InlineData(false, false, false)]
     [InlineData(true, true, false)]
@@ -174,6 +208,12 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
         var second = TimeSpan.FromSeconds(1);
         Assert.Equal((second, second, second), (options.MinProbeTimeout, options.ProbeTimeout, options.MaxProbeTimeout));
         Assert.Equal(3, options.NumMissedProbesLimit);
+    }
+
+    private static async Task<bool> HasStorageOptionsAsync(NpgsqlConnection connection)
+    {
+        await using NpgsqlCommand read = new("SELECT reloptions IS NOT NULL FROM pg_class WHERE oid = 'coordinator_orleans.member'::regclass", connection);
+        return await read.ExecuteScalarAsync() is true;
     }
 
     private static async Task ExecuteAsync(NpgsqlConnection connection, string sql)

@@ -10,8 +10,12 @@ internal static class PeriodicRowStorageOptions
 {
     /// <summary>
     /// Sets the missing options on the tables that exist and that the role owns. The statement blocks no reads or
-    /// writes. If a table is locked, the next start tries again.
+    /// writes. If a table is locked or the database rejects the change, the next start tries again.
     /// </summary>
+    /// <remarks>
+    /// While all tables are published, only the tables that this transaction has created are changed. A blue/green
+    /// deployment treats any DDL as a break in its logical replication.
+    /// </remarks>
     public const string ApplySql =
         $"""
         DO $$ DECLARE missing record; previous_timeout text := current_setting('lock_timeout'); BEGIN
@@ -24,13 +28,17 @@ internal static class PeriodicRowStorageOptions
                     ('INDEX', 'grain_state_pkey', 'deduplicate_items=off')) AS wanted (kind, name, setting)
                 JOIN pg_class c ON c.oid = to_regclass('{DurabilityMarkerSchema.Schema}.' || name)
                 WHERE pg_has_role(c.relowner, 'USAGE') AND array_position(c.reloptions, setting) IS NULL
+                    AND (age(c.xmin) = 0 OR NOT EXISTS (SELECT FROM pg_publication WHERE puballtables))
             LOOP
                 BEGIN
                     EXECUTE format('ALTER %s %s SET (%s)', missing.kind, missing.relation, missing.setting);
-                EXCEPTION WHEN lock_not_available THEN NULL;
+                EXCEPTION WHEN OTHERS THEN
+                    RAISE WARNING 'Coordinator did not set % on %: %', missing.setting, missing.relation, SQLERRM;
                 END;
             END LOOP;
             PERFORM set_config('lock_timeout', previous_timeout, true);
+        EXCEPTION WHEN insufficient_privilege THEN
+            RAISE WARNING 'Coordinator did not set its storage options: %', SQLERRM;
         END $$
         """;
 }
