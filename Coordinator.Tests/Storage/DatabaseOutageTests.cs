@@ -105,6 +105,22 @@ public sealed class DatabaseOutageTests
     }
 
     [Fact]
+    public void The_duration_of_an_outage_starts_at_its_first_detection()
+    {
+        using RecordedLog log = new();
+        FakeTimeProvider time = new();
+        using OutageDeduplicatingLoggerFactory loggers = new(log, Tables) { Time = time };
+        new DatabaseOutageTracker(Tables, time).Begin(loggers.CreateLogger("Coordinator.Peer"), new TimeoutException());
+        time.Advance(TimeSpan.FromSeconds(25));
+
+        Fail(loggers, "Orleans.Messaging", 100071, new NpgsqlException("Connection lost"));
+        loggers.OnDatabaseResponded();
+
+        Assert.Equal([2011, 2025], ShownIds(log));
+        Assert.Equal("Database db1:5432/shop is available again after 25 s", log.Lines.Last().Text);
+    }
+
+    [Fact]
     public void A_rejection_that_Orleans_cannot_send_is_not_logged_if_only_a_peer_has_detected_the_outage()
     {
         using RecordedLog log = new();

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
 using Npgsql;
@@ -32,7 +33,7 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
     private readonly ILoggerFactory _inner;
     private readonly ILogger _log;
     private readonly Lazy<DatabaseOutageTracker> _outage;
-    private readonly HashSet<string> _unavailable = [];
+    private readonly Dictionary<string, long> _unavailable = [];
     private volatile bool _isStopping;
 
     /// <param name="connectionString">The database that contains Orleans' tables.</param>
@@ -77,6 +78,9 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
     public void Dispose()
     {
     }
+
+    private static string? DatabaseOf<TState>(TState state) =>
+        state is IReadOnlyList<KeyValuePair<string, object?>> values ? values.FirstOrDefault(pair => pair.Key == "Database").Value as string : null;
 
     private static NpgsqlException? FindOutage(Exception? exception) => exception switch
     {
@@ -135,12 +139,31 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
     {
         if (Consequences.Contains(eventId))
             return IsAnyUnavailable;
-        if (eventId is not (OutageStarted or OutageEnded))
-            return false;
-        if (state is not IReadOnlyList<KeyValuePair<string, object?>> values || values.FirstOrDefault(pair => pair.Key == "Database").Value is not string name)
+        if (eventId is not (OutageStarted or OutageEnded) || DatabaseOf(state) is not { } name)
             return false;
         lock (_unavailable)
-            return !(eventId == OutageStarted ? _unavailable.Add(name) : _unavailable.Remove(name));
+            return eventId == OutageEnded || !_unavailable.TryAdd(name, Time.GetTimestamp());
+    }
+
+    /// <summary>
+    /// Logs the first end of an outage with the time since its first start. The component that detects the end can have
+    /// detected the start much later.
+    /// </summary>
+    private bool TryLogEnd<TState>(ILogger log, TState state)
+    {
+        if (DatabaseOf(state) is not { } name)
+            return false;
+
+        long since;
+        lock (_unavailable)
+        {
+            if (!_unavailable.Remove(name, out since))
+                return false;
+        }
+
+        string duration = DurationFormat.Of(Time.GetElapsedTime(since));
+        StorageLogMessages.DatabaseAvailable(log, name, duration);
+        return true;
     }
 
     private sealed class Logger(ILogger log, string category, OutageDeduplicatingLoggerFactory owner) : ILogger
@@ -154,6 +177,9 @@ internal sealed class OutageDeduplicatingLoggerFactory : ILoggerFactory
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
+            if (!_isOfOrleans && eventId.Id == OutageEnded && owner.TryLogEnd(log, state))
+                return;
+
             LogLevel level = IsLowered(logLevel, eventId.Id, state, exception, formatter) ? LogLevel.Debug : logLevel;
             if (log.IsEnabled(level))
                 log.Log(level, eventId, state, exception, formatter);
