@@ -168,6 +168,38 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
         }
     }
 
+    [Theory]
+    [InlineData("FeatureManagement/Search")]
+    [InlineData("feature_management/feature_flags/Search/enabled")]
+    public async Task A_put_keeps_a_definition_that_was_edited_into_a_placeholder(string key)
+    {
+        string definitionKey = $"{_app.Prod}feature_management/feature_flags/Search";
+        await _app.StartAsync(ListOf(Search(25, variants: false)));
+        await _app.RunAsync("config", "put", _app.Prod + key, "false");
+
+        // The console saves an edited value with its previous content type.
+        ConfigEntry? placeholder = await Stored.GetAsync(definitionKey);
+        Assert.NotNull(placeholder);
+        await Stored.PutAsync(definitionKey, Search(60, isEnabled: false), new PutOptions { ContentType = placeholder.ContentType });
+
+        await _app.RunAsync("config", "put", _app.Prod + key, "true");
+
+        ConfigEntry? definition = await Stored.GetAsync(definitionKey);
+        Assert.NotNull(definition);
+        Assert.Contains("default_when_disabled", definition.GetString(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_enabled_key_restores_the_filter_that_a_plain_false_has_hidden()
+    {
+        await _app.StartAsync(ListOf(Search(25)));
+        await _app.RunAsync("config", "put", $"{_app.Prod}FeatureManagement/Search", "false");
+
+        await _app.RunAsync("config", "put", $"{_app.Prod}feature_management/feature_flags/Search/enabled", "true");
+
+        Assert.Equal(await EvaluateFileAsync(ListOf(Search(25)), "Search"), await _app.EvaluateAsync("Search"));
+    }
+
     [Fact]
     public async Task Removing_the_enabled_key_returns_a_flag_to_its_definition()
     {

@@ -94,6 +94,20 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
 
     private static ConfigEntry? FindEntry(FeatureFlagInventory flags, string key) => flags.Entries.FirstOrDefault(entry => Is(entry.Key, key));
 
+    /// <summary>Checks the value too, because the console keeps the content type when a user edits a key.</summary>
+    private static bool IsPlaceholder(ConfigEntry entry, string contentType)
+    {
+        const string Root = "flag";
+        if (entry.ContentType != contentType || ParsedConfigEntry.Read(entry, Root, out _) is not { } parsed)
+            return false;
+
+        return parsed.Settings.All(setting => IsId(setting.Key) || IsDisabled(setting.Key, setting.Value));
+
+        static bool IsId(string path) => Is(path, $"{Root}:{FeatureFlagList.Id}");
+
+        static bool IsDisabled(string path, string? value) => Is(path, $"{Root}:{FeatureFlagList.Enabled}") && Is(value ?? "", bool.FalseString);
+    }
+
     private static bool Is(string name, string expected) => name.Equals(expected, StringComparison.OrdinalIgnoreCase);
 
     private static bool IsRejection(CoordinatorException e) => e.Code is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated
@@ -102,12 +116,17 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
     private static string? Join(params string?[] sentences) =>
         string.Join(' ', sentences.Where(text => !string.IsNullOrEmpty(text))) is { Length: > 0 } joined ? joined : null;
 
-    /// <summary>Stores the ID that an "enabled" key of false needs, and removes that ID for true.</summary>
+    /// <summary>Stores the ID that an "enabled" key of false needs, and removes a placeholder for true.</summary>
     private async Task<Change?> CompleteEnabledAsync(FeatureFlagInventory flags, string name, string id, bool isOn, long written, CancellationToken cancelled)
     {
         string key = KeyOf(flags.Prefix, name);
+        ConfigEntry? definition = FindEntry(flags, key);
+
+        // The placeholder of FeatureManagement/ID has no filters, so enabling it would affect all users.
+        if (isOn && definition is not null && IsPlaceholder(definition, OffPlaceholder))
+            return await CompleteEarlierSchemaAsync(flags, id, isOn, cancelled);
         if (isOn)
-            return await RemovePlaceholderAsync(FindEntry(flags, key), IdPlaceholder, cancelled);
+            return await RemovePlaceholderAsync(definition, IdPlaceholder, cancelled);
 
         // A name with a tilde is an encoded ID.
         if (flags.Stored.IdOf(name) is not null || flags.IsUndefined(id) || name.Contains('~'))
@@ -146,7 +165,7 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
 
     private async Task<Change?> RemovePlaceholderAsync(ConfigEntry? entry, string contentType, CancellationToken cancelled)
     {
-        if (entry?.ContentType != contentType)
+        if (entry is null || !IsPlaceholder(entry, contentType))
             return null;
 
         return await _store.ExecuteAsync([Check.ModifyRevision(entry.Key).Is(entry.ModifyRevision)], [Step.Delete(entry.Key)], cancelled) is { } revision
