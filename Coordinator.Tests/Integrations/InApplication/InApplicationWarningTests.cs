@@ -37,7 +37,7 @@ public sealed class InApplicationWarningTests(PostgresServer server) : InApplica
         IHost instance = await StartAsync(builder);
         await PutAsync(instance, "ready");
 
-        Assert.StartsWith("checkout-1", Assert.Single((await Of(instance).Cluster.DescribeAsync()).Peers).Silo, StringComparison.Ordinal);
+        Assert.StartsWith("checkout-1", Assert.Single(instance.GetRunningHost()!.Groups[0].GetStatus().Silos).SiloId, StringComparison.Ordinal);
     }
 
     [Theory]
