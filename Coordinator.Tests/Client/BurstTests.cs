@@ -61,6 +61,53 @@ public sealed class BurstTests
     }
 
     [Fact]
+    public async Task A_lost_connection_is_replaced_before_a_backlog_of_calls_has_been_handled()
+    {
+        await using FakeSilo silo = await FakeSilo.StartAsync();
+        SlowClock time = new();
+        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [silo.Address], TimeProvider = time });
+        await using LockHandle held = await client.Locks.AcquireAsync("held", WaitTimeout);
+        DateTimeOffset validUntil = held.ValidUntil;
+        silo.Intercept = (frame, _) => frame.Command?.AcquireLock is not null;
+
+        // At this speed, the backlog outlasts the session's TTL.
+        using CancellationTokenSource cancellation = new();
+        time.IsSlow = true;
+        Task burst = Task.WhenAll(Enumerable.Range(0, 3 * Burst).Select(i => client.Locks.AcquireAsync($"burst/{i}", WaitTimeout, cancellation.Token)));
+        silo.Break();
+        while (held.IsHeld && (silo.Accepted == 1 || held.ValidUntil <= validUntil + TimeSpan.FromSeconds(1)))
+            await Task.Delay(TimeSpan.FromMilliseconds(10));
+
+        time.IsSlow = false;
+        Assert.True(held.IsHeld);
+        await cancellation.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => burst.WaitAsync(WaitTimeout));
+    }
+
+    [Fact]
+    public void Connection_events_overtake_only_the_calls_beyond_a_batch()
+    {
+        ClientLoopInputQueue queue = new();
+        queue.Post(new ClientLoopInput(ClientLoopInputKind.Submit, Items: 0));
+        queue.Post(new ClientLoopInput(ClientLoopInputKind.Connected));
+        for (int i = 1; i < Burst; i++)
+            queue.Post(new ClientLoopInput(ClientLoopInputKind.Submit, Items: i));
+        queue.Post(new ClientLoopInput(ClientLoopInputKind.Received));
+        queue.Post(new ClientLoopInput(ClientLoopInputKind.Disconnected));
+
+        List<ClientLoopInput> taken = [.. queue.TakeBatch(skipsBacklog: false)];
+        Assert.Equal(ClientLoopInputKind.Connected, taken[1].Kind);
+        Assert.Equal([ClientLoopInputKind.Received, ClientLoopInputKind.Disconnected], taken[^2..].Select(input => input.Kind));
+
+        queue.Post(new ClientLoopInput(ClientLoopInputKind.TakeoverProof));
+        Assert.Equal(ClientLoopInputKind.TakeoverProof, Assert.Single(queue.TakeBatch(skipsBacklog: true)).Kind);
+
+        while (queue.TakeBatch(skipsBacklog: false) is { Count: > 0 } batch)
+            taken.AddRange(batch);
+        Assert.Equal(Enumerable.Range(0, Burst), taken.Where(input => !input.IsConnectionEvent).Select(input => input.Items));
+    }
+
+    [Fact]
     public async Task Disposing_the_client_fails_every_call_of_a_burst()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -144,6 +191,20 @@ public sealed class BurstTests
             Assert.Empty(host.Sent);
             host.Respond(sent[i], Outcome.Done);
             Assert.Equal($"burst/{ServerLimit + i}", host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Name);
+        }
+    }
+
+    /// <summary>Stands for a small CPU quota, because the client reads the clock for each input.</summary>
+    private sealed class SlowClock : TimeProvider
+    {
+        public bool IsSlow { get; set; }
+
+        public override DateTimeOffset GetUtcNow()
+        {
+            bool isClientThread = Thread.CurrentThread.Name?.StartsWith("Coordinator client", StringComparison.Ordinal) == true;
+            if (IsSlow && isClientThread)
+                Thread.Sleep(1);
+            return base.GetUtcNow();
         }
     }
 }

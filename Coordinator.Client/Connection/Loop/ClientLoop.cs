@@ -156,10 +156,13 @@ internal sealed class ClientLoop
     /// <summary>Wakes the loop thread to check for work.</summary>
     public void Wake() => _inbox.Signal();
 
-    /// <summary>Processes received frames on the thread that read them.</summary>
+    /// <summary>Processes received frames, normally on the thread that read them.</summary>
     public void Receive(ConnectionSocketPump link, IReadOnlyList<ServerFrame> frames)
     {
-        if (TakeTurn(link, frames))
+        // If each message waited for a turn, the responses to keep-alives would fall further behind with every message.
+        if (_inbox.HasBacklog && IsTurnRunning())
+            _inbox.Post(new ClientLoopInput(ClientLoopInputKind.Received, Link: link, Frames: [.. frames]));
+        else if (TakeTurn(link, frames))
             Wake();
     }
 
@@ -186,6 +189,15 @@ internal sealed class ClientLoop
         {
             _turn.Exit();
         }
+    }
+
+    private bool IsTurnRunning()
+    {
+        if (!_turn.TryEnter())
+            return true;
+
+        _turn.Exit();
+        return false;
     }
 
     private void Run()
@@ -262,7 +274,7 @@ internal sealed class ClientLoop
         if (_link is { } current)
             _machine.RecordIdleTime(current.Number, current.IdleTime, _clock.Now());
 
-        foreach (ClientLoopInput input in _inbox.TakeBatch())
+        foreach (ClientLoopInput input in _inbox.TakeBatch(skipsBacklog: link is not null))
         {
             // The call was forwarded to another group's loop after this input was posted, so forward the input too.
             if (input.Call?.ForwardedTo is { } other && other != this)
@@ -330,6 +342,10 @@ internal sealed class ClientLoop
                 break;
             case ClientLoopInputKind.Connected:
                 _machine.Connected(input.Link!.Number, now);
+                break;
+            case ClientLoopInputKind.Received:
+                foreach (ServerFrame frame in input.Frames!)
+                    _machine.Received(input.Link!.Number, frame, _clock.Now());
                 break;
             case ClientLoopInputKind.Disconnected:
                 _machine.Disconnected(input.Link!.Number, input.Reason, now, input.IsPermanent);

@@ -15,6 +15,9 @@ internal enum ClientLoopInputKind
     /// </summary>
     Waits,
     Connected,
+
+    /// <summary>Frames have arrived while another thread was handling a backlog of inputs.</summary>
+    Received,
     Disconnected,
     DeadlinePassed,
 
@@ -58,4 +61,9 @@ internal enum ClientLoopInputKind
 internal readonly record struct ClientLoopInput(
     ClientLoopInputKind Kind, PendingCall? Call = null, ConnectionSocketPump? Link = null, string Reason = "", LostTokenMonitor? Monitor = null,
     int Items = 0, long Bytes = 0, ErrorCode Code = ErrorCode.Ok, ClientEffect.RevocationChanged? Revocation = null, bool IsPermanent = false,
-    TakeoverProof? Proof = null);
+    TakeoverProof? Proof = null, ServerFrame[]? Frames = null)
+{
+    /// <summary>Whether the input reports on the cluster or the connection to it, rather than on a caller.</summary>
+    public bool IsConnectionEvent => Kind
+        is ClientLoopInputKind.Connected or ClientLoopInputKind.Received or ClientLoopInputKind.Disconnected or ClientLoopInputKind.TakeoverProof;
+}

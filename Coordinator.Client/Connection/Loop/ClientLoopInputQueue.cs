@@ -4,19 +4,34 @@ namespace Coordinator.Client.Connection;
 /// The input queue of the client loop. The loop thread blocks on this queue when it has no work. The queue size is
 /// bounded by the number of open calls and buffered stream items. This class is thread-safe.
 /// </summary>
+/// <remarks>
+/// Invariant: the inputs of callers keep their order (safety rule 30). The events of the connection keep their own
+/// order and overtake a backlog of those inputs, because a session needs them to stay alive.
+/// </remarks>
 /// <param name="platform">
 /// The test platform to notify when the loop starts and stops waiting, or <see langword="null"/>.
 /// </param>
 internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = null)
 {
-    private const int BatchSize = 1_024;
+    private const int BatchSize = 64;
 
     private readonly object _gate = new();
     private readonly Queue<ClientLoopInput> _inputs = new();
+    private readonly List<(ClientLoopInput Event, int InputsAhead)> _connectionEvents = [];
     private readonly List<ClientLoopInput> _taken = [];
     private bool _isSignalled;
     private bool _isWaiting;
     private bool _isClosed;
+
+    /// <summary>Whether more inputs of callers are queued than one turn handles.</summary>
+    public bool HasBacklog
+    {
+        get
+        {
+            lock (_gate)
+                return _inputs.Count > BatchSize;
+        }
+    }
 
     /// <summary>Adds an input, and by default wakes the loop.</summary>
     /// <returns><see langword="false"/> if <see cref="Close"/> was called and the input was dropped.</returns>
@@ -26,7 +41,12 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
         {
             if (_isClosed)
                 return false;
-            _inputs.Enqueue(input);
+
+            if (input.IsConnectionEvent)
+                _connectionEvents.Add((input, _inputs.Count));
+            else
+                _inputs.Enqueue(input);
+
             if (wakes)
                 Wake();
             return true;
@@ -61,16 +81,24 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
     }
 
     /// <summary>
-    /// Returns the oldest inputs, and wakes the loop if more remain. No input overtakes another one (safety rule 30).
-    /// The list is valid until the next call. Calls must not overlap.
+    /// Returns the oldest inputs of callers and all connection events, and wakes the loop if more inputs remain. The
+    /// list is valid until the next call. Calls must not overlap.
     /// </summary>
-    public List<ClientLoopInput> TakeBatch()
+    /// <param name="skipsBacklog">Whether to return only the connection events if there is a backlog.</param>
+    public List<ClientLoopInput> TakeBatch(bool skipsBacklog)
     {
         _taken.Clear();
         lock (_gate)
         {
-            while (_taken.Count < BatchSize && _inputs.TryDequeue(out ClientLoopInput input))
-                _taken.Add(input);
+            int count = skipsBacklog && _inputs.Count > BatchSize ? 0 : Math.Min(_inputs.Count, BatchSize);
+            for (int i = 0; i < count; i++)
+                _taken.Add(_inputs.Dequeue());
+
+            // An event keeps its position, unless that is beyond the batch.
+            for (int i = 0; i < _connectionEvents.Count; i++)
+                _taken.Insert(Math.Min(_connectionEvents[i].InputsAhead, count) + i, _connectionEvents[i].Event);
+            _connectionEvents.Clear();
+
             if (_inputs.Count > 0)
                 Wake();
             return _taken;
@@ -78,7 +106,7 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
     }
 
     /// <summary>Stops accepting inputs.</summary>
-    /// <returns>The inputs that were posted but not taken.</returns>
+    /// <returns>The inputs of callers that were posted but not taken.</returns>
     public ClientLoopInput[] Close()
     {
         lock (_gate)

@@ -14,7 +14,7 @@ namespace Coordinator.Benchmarks.Takeover;
 internal static class BurstBenchmark
 {
     private const int Locks = 150_000;
-    private const double Cores = 0.5;
+    private const double Cores = 0.25;
 
     private static readonly NumberOption Rounds = NumberOption.Rounds with { Default = 2 };
 
