@@ -4,9 +4,11 @@ dotnet11=$PWD/artifacts/dotnet-11
 test_dotnet_11() {
   local runtime extensions npgsql orleans code=0
   local deployments='FullyQualifiedName~DeploymentTests+DatabasePerPeer.|FullyQualifiedName~DeploymentTests+Direct.'
+  # The signal tests start coordctl as a process.
+  local slow='FullyQualifiedName~Coordinator.Tests.Testing.|FullyQualifiedName~ChildProcessSignalTests'
   step "$1-build" prepare_dotnet_11 || return
 
-  on_dotnet_11 run_tests "$1" Processes --filter '(Category!=Slow|FullyQualifiedName~Coordinator.Tests.Testing.)&Category!=Long' || code=1
+  on_dotnet_11 run_tests "$1" Processes --filter "(Category!=Slow|$slow)&Category!=Long" || code=1
   on_dotnet_11 run_tests "$1-deployments" Availability --filter "$deployments" || code=1
   check_loaded_versions && return "$code"
 }
