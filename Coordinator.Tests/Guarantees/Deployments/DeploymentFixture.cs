@@ -46,6 +46,8 @@ public sealed class DeploymentFixture : IAsyncLifetime
                 await deployment.AssertSpareServersAsync();
             }
             await deployment.CloseClientsAsync();
+            // A client can be an instance. The next event needs the deployment's own processes to serve without it.
+            await deployment.RepairAsync();
             LogAssert.Matches(eventKind, deployment.TakeNewLog());
         }
         catch
