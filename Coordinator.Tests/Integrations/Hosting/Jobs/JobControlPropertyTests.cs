@@ -165,10 +165,10 @@ public sealed class JobControlPropertyTests
                     await RunNowAsync();
                     break;
                 case 6 or 7:
-                    await RerunAsync(failed.Where(due => due != job.Run?.ScheduledFor).Take(4));
+                    await RerunAsync(failed.Take(4));
                     break;
                 case 8:
-                    await RerunAsync(job.Skipped.Select(range => range.Last).Where(due => due != job.Run?.ScheduledFor).Take(1));
+                    await RerunAsync(job.Skipped.Select(range => range.Last).Take(1));
                     break;
                 case 9:
                     Assert.Equal(_model.Stop(), await _jobs.StopRunAsync(Name));
@@ -210,8 +210,14 @@ public sealed class JobControlPropertyTests
         {
             foreach (DateTimeOffset due in dueTimes)
             {
+                // The previous rerun can have let another waiting run start.
+                JobDescription job = (await _jobs.GetAsync(Name))!;
+                if (job.Run?.ScheduledFor == due)
+                    continue;
+
                 _model.Rerun(due);
                 Assert.True(await _jobs.RerunAsync(Name, due));
+                await PassAsync(Settling);
             }
         }
 
