@@ -31,13 +31,22 @@ internal sealed class ClientClock(TimeProvider time, ISimulatedClientPlatform? p
 
     public DualClockTimestamp Now()
     {
-        // Read the wall clock first. A process pause between the two readings then appears as elapsed time on the
-        // trusted monotonic clock. In the opposite order, the pause would look like a wall clock jump.
-        TimeSpan wall = time.GetUtcNow() - DateTimeOffset.UnixEpoch;
-        if (!_hasBootTime || !TryReadBootTime(out TimeSpan monotonic))
-            monotonic = time.GetElapsedTime(0, time.GetTimestamp());
-        return new DualClockTimestamp(monotonic, wall);
+        // A process pause between the two readings, such as CPU throttling, makes the next timestamp look like a jump
+        // of the wall clock.
+        TimeSpan before = ReadMonotonic();
+        DualClockTimestamp now = ReadBoth();
+        return now.Monotonic - before < ClientStateMachineOptions.MinWallJump ? now : ReadBoth();
     }
+
+    private DualClockTimestamp ReadBoth()
+    {
+        // Read the wall clock first, so that a pause appears as elapsed time on the trusted monotonic clock.
+        TimeSpan wall = time.GetUtcNow() - DateTimeOffset.UnixEpoch;
+        return new DualClockTimestamp(ReadMonotonic(), wall);
+    }
+
+    private TimeSpan ReadMonotonic() =>
+        _hasBootTime && TryReadBootTime(out TimeSpan bootTime) ? bootTime : time.GetElapsedTime(0, time.GetTimestamp());
 
     private static bool TryReadBootTime(out TimeSpan value)
     {
