@@ -108,6 +108,22 @@ public sealed class BurstTests
     }
 
     [Fact]
+    public void Only_a_limited_amount_of_received_frames_waits_for_a_turn()
+    {
+        ClientLoopInputQueue queue = new();
+        for (int i = 0; i < Burst; i++)
+            queue.Post(new ClientLoopInput(ClientLoopInputKind.Submit));
+
+        queue.Post(new ClientLoopInput(ClientLoopInputKind.Received, Bytes: ClientLoopInputQueue.MaxFrameBytes - 1));
+        Assert.True(queue.CanQueueFrames);
+        queue.Post(new ClientLoopInput(ClientLoopInputKind.Received, Bytes: 1));
+        Assert.False(queue.CanQueueFrames);
+
+        queue.TakeBatch(skipsBacklog: true);
+        Assert.True(queue.CanQueueFrames);
+    }
+
+    [Fact]
     public async Task Disposing_the_client_fails_every_call_of_a_burst()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();

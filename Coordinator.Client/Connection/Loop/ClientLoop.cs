@@ -157,11 +157,14 @@ internal sealed class ClientLoop
     public void Wake() => _inbox.Signal();
 
     /// <summary>Processes received frames, normally on the thread that read them.</summary>
-    public void Receive(ConnectionSocketPump link, IReadOnlyList<ServerFrame> frames)
+    /// <param name="link">The connection that received the frames.</param>
+    /// <param name="frames">The frames that the latest message completed.</param>
+    /// <param name="bytes">The number of bytes that were read since the previous call.</param>
+    public void Receive(ConnectionSocketPump link, IReadOnlyList<ServerFrame> frames, long bytes)
     {
         // If each message waited for a turn, the responses to keep-alives would fall further behind with every message.
-        if (_inbox.HasBacklog && IsTurnRunning())
-            _inbox.Post(new ClientLoopInput(ClientLoopInputKind.Received, Link: link, Frames: [.. frames]));
+        if (_inbox.CanQueueFrames && IsTurnRunning())
+            _inbox.Post(new ClientLoopInput(ClientLoopInputKind.Received, Link: link, Bytes: bytes, Frames: [.. frames]));
         else if (TakeTurn(link, frames))
             Wake();
     }
@@ -530,7 +533,7 @@ internal sealed class ClientLoop
         _completions.Add(call, completion);
     }
 
-    /// <summary>Forwards a call to the loop of its group, preserving the submission order.</summary>
+    /// <summary>Forwards a call to the loop of its group.</summary>
     private void PassOn(PendingCall call, GroupRoutingKey scope)
     {
         if (scope.In(_groups.Count) is not { } group)

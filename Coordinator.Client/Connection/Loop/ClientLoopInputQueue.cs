@@ -2,7 +2,8 @@ namespace Coordinator.Client.Connection;
 
 /// <summary>
 /// The input queue of the client loop. The loop thread blocks on this queue when it has no work. The queue size is
-/// bounded by the number of open calls and buffered stream items. This class is thread-safe.
+/// bounded by the number of open calls, the buffered stream items and <see cref="MaxFrameBytes"/>. This class is
+/// thread-safe.
 /// </summary>
 /// <remarks>
 /// Invariant: the inputs of callers keep their order (safety rule 30). The events of the connection keep their own
@@ -13,23 +14,29 @@ namespace Coordinator.Client.Connection;
 /// </param>
 internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = null)
 {
+    public const int MaxFrameBytes = 4 * 1024 * 1024;
+
     private const int BatchSize = 64;
 
     private readonly object _gate = new();
     private readonly Queue<ClientLoopInput> _inputs = new();
     private readonly List<(ClientLoopInput Event, int InputsAhead)> _connectionEvents = [];
     private readonly List<ClientLoopInput> _taken = [];
+    private long _frameBytes;
     private bool _isSignalled;
     private bool _isWaiting;
     private bool _isClosed;
 
-    /// <summary>Whether more inputs of callers are queued than one turn handles.</summary>
-    public bool HasBacklog
+    /// <summary>
+    /// Whether received frames can be queued, which requires more inputs of callers than one turn handles. At the
+    /// limit, the reader must wait for a turn, so that the socket slows the server down.
+    /// </summary>
+    public bool CanQueueFrames
     {
         get
         {
             lock (_gate)
-                return _inputs.Count > BatchSize;
+                return _inputs.Count > BatchSize && _frameBytes < MaxFrameBytes;
         }
     }
 
@@ -41,6 +48,9 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
         {
             if (_isClosed)
                 return false;
+
+            if (input.Kind == ClientLoopInputKind.Received)
+                _frameBytes += input.Bytes;
 
             if (input.IsConnectionEvent)
                 _connectionEvents.Add((input, _inputs.Count));
@@ -98,6 +108,7 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
             for (int i = 0; i < _connectionEvents.Count; i++)
                 _taken.Insert(Math.Min(_connectionEvents[i].InputsAhead, count) + i, _connectionEvents[i].Event);
             _connectionEvents.Clear();
+            _frameBytes = 0;
 
             if (_inputs.Count > 0)
                 Wake();

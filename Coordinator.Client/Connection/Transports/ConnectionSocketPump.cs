@@ -197,15 +197,22 @@ internal sealed class ConnectionSocketPump
         // The buffer is one byte larger than the limit, so a message that fills it is too long.
         byte[] message = new byte[Limits.MessageBytesMax + 1];
         List<ServerFrame> frames = [];
+        long bytes = 0;
         while (true)
         {
             int length = socket.Receive(message, out string end);
             if (length < 0)
                 return end;
+
+            bytes += length;
             FramingError? error = decoder.Decode(message.AsSpan(0, length), frames);
             if (frames.Count > 0)
-                _loop.Receive(this, frames);
-            frames.Clear();
+            {
+                _loop.Receive(this, frames, bytes);
+                frames.Clear();
+                bytes = 0;
+            }
+
             if (error is not null)
                 return $"The server sent an invalid frame: {error.Message}";
         }
