@@ -126,7 +126,7 @@ internal static partial class ClientLog
     [LoggerMessage(4024, LogLevel.Warning, "Possible deadlock: the wait for \"{Name}\" ends only if a holder in the cycle releases its lock. {Cycle}")]
     private static partial void CycleFound(ILogger log, string name, string cycle);
 
-    [LoggerMessage(4025, LogLevel.Warning, "Still waiting for \"{Name}\" because the cluster is unavailable. {Reason}")]
+    [LoggerMessage(4025, LogLevel.Warning, "Still waiting for \"{Name}\" because the cluster has not handled the request. {Reason}")]
     private static partial void ClusterAwaited(ILogger log, string name, string reason);
 
     [LoggerMessage(EventId = 4030, Message = "Lease \"{Name}\" with token {Token} has ended. {Reason}")]

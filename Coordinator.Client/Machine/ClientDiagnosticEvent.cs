@@ -59,7 +59,7 @@ internal abstract record ClientDiagnosticEvent
     /// </summary>
     public sealed record CycleFound(string Name, string Cycle) : ClientDiagnosticEvent;
 
-    /// <summary>An acquire request with an explicit wait continues although the cluster is unavailable.</summary>
+    /// <summary>An acquire request with an explicit wait continues although the cluster has not handled it.</summary>
     public sealed record ClusterAwaited(string Name, string Reason) : ClientDiagnosticEvent;
 
     public sealed record ReleaseRequested(string Name, long Token, string Reason) : ClientDiagnosticEvent;

@@ -247,7 +247,10 @@ internal sealed partial class GrantManager
         if (clock.Monotonic < _nextOutageLog)
             return;
         _nextOutageLog = clock.Monotonic + options.RequestTimeout;
-        effects.Log(new ClientDiagnosticEvent.ClusterAwaited(acquire.Request.Names[0], link.Problem));
+
+        // Without a problem of the connection, the likely cause is a burst of this client's own requests.
+        string reason = link.Problem is { Length: > 0 } problem ? problem : $"Open requests of this client: {open.Count}.";
+        effects.Log(new ClientDiagnosticEvent.ClusterAwaited(acquire.Request.Names[0], reason));
     }
 
     private void OnAcquireResponse(AcquireOperation acquire, CommandAnswer response, CommandResult result)
