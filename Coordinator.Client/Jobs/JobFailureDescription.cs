@@ -19,6 +19,7 @@ public sealed record JobFailureDescription
     public string StackTrace { get; init; } = "";
 
     /// <summary>Gets a value indicating whether a retry or rerun of the due time is waiting or in progress.</summary>
+    /// <remarks>The waiting retry of a paused job's scheduled run does not count, because it never starts.</remarks>
     public bool IsRetrying { get; init; }
 
     /// <summary>Gets the job's <see cref="JobDescription.DroppedFailures"/>.</summary>

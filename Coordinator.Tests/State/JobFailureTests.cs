@@ -56,6 +56,20 @@ public sealed class JobFailureTests
     }
 
     [Fact]
+    public void A_failure_of_a_paused_job_is_retrying_only_if_its_next_attempt_can_start()
+    {
+        _jobs.Run(_session, Due);
+        _jobs.End(_session, RunOutcome.Failed, retryAfter: JobGroup.Minute);
+        Assert.True(Assert.Single(_jobs.Failures()).Retrying);
+
+        _jobs.Change(JobChange.Pause);
+        Assert.False(Assert.Single(_jobs.Failures()).Retrying);
+
+        _jobs.Rerun(Due);
+        Assert.True(Assert.Single(_jobs.Failures()).Retrying);
+    }
+
+    [Fact]
     public void A_dismissal_resolves_one_failure_and_leaves_the_health_of_the_job_unchanged()
     {
         _jobs.Fail(_session, Due);

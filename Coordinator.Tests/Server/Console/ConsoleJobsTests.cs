@@ -78,6 +78,60 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     }
 
     [ChromiumFact]
+    public async Task A_job_counts_as_failed_if_it_was_stopped_or_only_an_earlier_due_time_was_repaired()
+    {
+        Array.ForEach([JobGroup.Job, "stopped", "succeeded"], job => Schedule(job, "@daily", TimeSpan.FromHours(5)));
+        Run("stopped", hoursAgo: 6, RunOutcome.Stopped);
+        Run("succeeded", hoursAgo: 6, RunOutcome.Succeeded);
+        Run(JobGroup.Job, hoursAgo: 30, RunOutcome.Failed);
+        Run(JobGroup.Job, hoursAgo: 6, RunOutcome.Failed);
+        _group.UnixMs = _jobs.NowMs = _now.ToUnixTimeMilliseconds();
+        _jobs.Rerun(_now.AddHours(-30).ToUnixTimeMilliseconds());
+        Run(JobGroup.Job, hoursAgo: 30, RunOutcome.Succeeded);
+
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs?failed=true"));
+
+        await Expect(page.Locator("tbody tr a.name")).ToHaveTextAsync([JobGroup.Job, "stopped"]);
+    }
+
+    [ChromiumFact]
+    public async Task The_failure_link_of_a_job_leads_only_to_reruns_of_that_job()
+    {
+        string[] names = ["mail", "mail-all-customers"];
+        foreach (string name in names)
+        {
+            Schedule(name, "@daily", TimeSpan.FromHours(5));
+            Run(name, hoursAgo: 30, RunOutcome.Failed);
+            Run(name, hoursAgo: 6, RunOutcome.Failed);
+        }
+        _group.UnixMs = _now.ToUnixTimeMilliseconds();
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "2 unresolved failures" }).First.ClickAsync();
+        await Button(page, "Rerun all…").ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Dialog).GetByRole(AriaRole.Listitem)).ToHaveTextAsync(["mail: 2 failures"]);
+        await Button(page, "Rerun failures").ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
+        Assert.Equal([true, false], names.Select(name => _jobs.Info(name)!.Pending is not null));
+    }
+
+    [ChromiumTheory]
+    [InlineData(-1)]
+    [InlineData(1)]
+    public async Task The_stop_dialog_names_a_scheduled_run_that_is_already_due(int minutesToNextRun)
+    {
+        Schedule(Billing, "@hourly", TimeSpan.FromMinutes(minutesToNextRun));
+        Start(Billing, hoursAgo: 1);
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
+
+        await Button(page, "Stop run…").ClickAsync();
+
+        string text = await page.GetByRole(AriaRole.Dialog).InnerTextAsync();
+        Assert.Equal(minutesToNextRun < 0, text.Contains("already due", StringComparison.Ordinal));
+    }
+
+    [ChromiumFact]
     public async Task The_jobs_of_all_tenants_are_found_paused_and_resumed_together()
     {
         for (int tenant = 100; tenant < 160; tenant++)
@@ -157,7 +211,8 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         await row.GetByText("Stack trace").ClickAsync();
         await Expect(row.Locator("pre")).ToBeVisibleAsync();
         await Expect(row.Locator("pre")).ToHaveTextAsync(Trace);
-        await DoAsync(page, "Rerun…", "Rerun failure");
+        await Button(row, "Rerun…").ClickAsync();
+        await Button(page, "Rerun failure").ClickAsync();
         await Expect(row).ToContainTextAsync("retrying");
 
         Assert.Equal((night, 2), (_jobs.Info(Billing)!.Pending.DueUnixMs, _jobs.Info(Billing)!.Pending.Attempt));

@@ -47,7 +47,7 @@ export function isUnregistered(job) {
   return job.instanceCount === 0 && !job.once && !job.run;
 }
 
-const PAUSE_LIMITS = 'A pause does not affect requested runs, reruns or their retries.';
+const PAUSE_LIMITS = 'Waiting retries of scheduled runs are dropped. A pause does not affect requested runs, reruns or their retries.';
 
 const asPaused = job => ({ ...job, paused: true });
 
@@ -179,6 +179,8 @@ function runSkipped(job, { firstDueAt, lastDueAt, count }, refresh) {
   });
 }
 
+const isOverdue = ({ paused, nextDueAt }) => !paused && Boolean(nextDueAt) && new Date(nextDueAt) <= Date.now();
+
 const stop = (job, change) =>
   ask({
     title: 'Stop this run?',
@@ -190,6 +192,7 @@ const stop = (job, change) =>
         named(job),
         ` for ${moment(job.run.dueAt)} is canceled and not retried. It ends when its code observes the cancellation. The schedule is not affected.`,
         job.run.stopRequested && ' A stop was already requested. If the run ignores it, restart its instance or force the release of its lock.',
+        isOverdue(job) && ' Another scheduled run is already due, and can start as soon as this run ends. To prevent that, pause the job first.',
       ),
       stillStarting([job]),
     ],
@@ -217,6 +220,7 @@ const pause = (job, change) =>
         named(job),
         ` starts until the job is resumed. Runs that are due during the pause are skipped. ${PAUSE_LIMITS}`,
         job.run && ' The current run continues.',
+        job.run?.askedFor && !job.run.stopRequested && ' It can be retried if it fails. Use "Stop run" to prevent that.',
       ),
       stillStarting([asPaused(job)]),
     ],

@@ -9,7 +9,7 @@ import { askAfter } from './dialog.js';
 import { inBatches } from './jobActions.js';
 import { outcome } from './runs.js';
 import { table } from './table.js';
-import { cancelWaiting, stillStarting, waitingOf } from './waitingRuns.js';
+import { cancelWaiting, list, stillStarting, waitingOf } from './waitingRuns.js';
 import { ago, button, lacks, note, when, wrapped } from './words.js';
 
 const TABS = [
@@ -80,6 +80,12 @@ async function loadRetryingJobs(failures) {
   return jobs.filter(Boolean);
 }
 
+function countByJob(failures) {
+  const counts = new Map();
+  for (const { name } of failures) counts.set(name, (counts.get(name) ?? 0) + 1);
+  return [...counts].map(([name, count]) => `${name}: ${plural(count, 'failure')}`);
+}
+
 /** @param jobs the jobs that have another attempt waiting or in progress for one of the failures */
 function describeAction({ verb, route, effect }, failures, jobs, refresh) {
   const isOne = failures.length === 1;
@@ -91,6 +97,7 @@ function describeAction({ verb, route, effect }, failures, jobs, refresh) {
     title: `${verb} ${plural(failures.length, 'failure')}?`,
     body: [
       h('p', null, isOne && [h('b', { class: 'name' }, failures[0].name), ` was due at ${moment(failures[0].run.dueAt)}. `], effect),
+      !isOne && list(countByJob(failures)),
       running.length > 0 &&
         note('warn', `${plural(running.length, 'attempt')} in progress will continue. An attempt that fails is listed again, and can be retried.`),
       stillStarting(jobs, concerns),

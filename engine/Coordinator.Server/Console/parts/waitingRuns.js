@@ -30,7 +30,7 @@ const isReplaceable = (job, run) => !run.rerun && !job.paused && job.schedule !=
 
 const describe = (job, run) => `${job.name}: ${kindOf(run)} for ${moment(run.dueAt)}, attempt ${run.attempt}`;
 
-const list = items =>
+export const list = items =>
   h(
     'ul',
     null,

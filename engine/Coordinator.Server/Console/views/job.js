@@ -5,7 +5,7 @@ import { h } from '../lib/dom.js';
 import { duration } from '../lib/format.js';
 import { link } from '../lib/router.js';
 import { jobActions, rerunAction, runSkippedAction } from '../parts/jobActions.js';
-import { droppedNote, failureTable } from '../parts/jobFailures.js';
+import { droppedNote, failureActions, failureTable } from '../parts/jobFailures.js';
 import { outcome, runsPicture } from '../parts/runs.js';
 import { table } from '../parts/table.js';
 import { waitingRuns } from '../parts/waitingRuns.js';
@@ -62,6 +62,15 @@ const skippedRuns = (job, refresh) =>
     ),
   );
 
+const unresolvedFailures = (failures, refresh) =>
+  h(
+    'section',
+    null,
+    h('h2', null, 'Unresolved failures'),
+    failures.length > 1 && h('div', { class: 'filters' }, failureActions(failures, refresh, { suffix: ' all' })),
+    failureTable(failures, refresh),
+  );
+
 const shown = (job, failures, refresh) => [
   h(
     'div',
@@ -77,7 +86,7 @@ const shown = (job, failures, refresh) => [
   ),
   waitingRuns(job, refresh),
   droppedNote(job.name, failures.length, job.droppedFailures),
-  failures.length > 0 && h('section', null, h('h2', null, 'Unresolved failures'), failureTable(failures, refresh)),
+  failures.length > 0 && unresolvedFailures(failures, refresh),
   h(
     'section',
     null,

@@ -18,7 +18,7 @@ const PAGE = 50;
 
 /** The states that are counted at the top of the page. Each name is also a filter. */
 const STATES = [
-  { name: 'failed', title: 'Failed', detail: 'in their last run', has: job => isFailure(job.runs[0]) && !job.failureCleared },
+  { name: 'failed', title: 'Failed', detail: 'or stopped in their latest run', has: job => hasFailed(job) },
   { name: 'running', title: 'Running', detail: 'right now', has: job => Boolean(job.run) },
   { name: 'waiting', title: 'Waiting', detail: 'for a retry, rerun or requested run', has: job => startableOf(job).length > 0 },
 ];
@@ -108,7 +108,7 @@ export function jobsView({ query, refresh }) {
             [
               runsPicture(job),
               job.unresolvedFailures &&
-                below(h('a', { href: link('failures', { prefix: job.name }) }, plural(job.unresolvedFailures, 'unresolved failure'))),
+                below(h('a', { href: link('jobs', job.name) }, plural(job.unresolvedFailures, 'unresolved failure'))),
               job.droppedFailures && below(`${plural(job.droppedFailures, 'earlier failure')} dropped`),
             ],
             jobActions(job, refresh),
@@ -130,6 +130,12 @@ export function jobsView({ query, refresh }) {
 }
 
 const isFailure = run => ['failed', 'lost'].includes(run?.outcome);
+
+/** A run that exceeds its time limit is stopped. An unrepaired run can be followed by reruns of other due times. */
+function hasFailed({ runs: [last], failureCleared, unrepaired }) {
+  const isUnsuccessful = isFailure(last) || last?.outcome === 'stopped';
+  return (isUnsuccessful && !failureCleared) || Boolean(unrepaired);
+}
 
 /** Queries every group, because the server lists the jobs of only one group in each request. */
 export async function loadJobs({ failed, running, waiting, text = '', ...query }, wanted, groups, signal) {

@@ -10,7 +10,7 @@ internal sealed record JobJson(
     string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,
     decimal? LastSuccessAgoSeconds, JobRunJson? Run, JobRunJson? Pending, IEnumerable<JobRunJson> Runs, int InstanceCount, IEnumerable<string> Instances,
     bool Followed, bool Once, IEnumerable<JobRunJson>? AlsoPending, IEnumerable<SkippedRunsJson>? Skipped, long? UnresolvedFailures,
-    long? DroppedFailures, bool? FailureCleared, bool? Cancelable)
+    long? DroppedFailures, bool? FailureCleared, bool? Cancelable, bool? Unrepaired)
 {
     public static readonly IReadOnlyDictionary<string, RunOutcome> Outcomes = new Dictionary<string, RunOutcome>
     {
@@ -32,7 +32,8 @@ internal sealed record JobJson(
         Skipped: job.Skipped.Count > 0 ? job.Skipped.Select(SkippedRunsJson.Of) : null,
         JsonValueFormatter.OmitZero(job.UnresolvedFailures), JsonValueFormatter.OmitZero(job.DroppedFailures),
         FailureCleared: job.FailureCleared ? true : null,
-        Cancelable: job.Cancelable ? true : null);
+        Cancelable: job.Cancelable ? true : null,
+        Unrepaired: job.Unrepaired is null ? null : true);
 
     private static JobRunJson Running(JobRunInfo run) => Started(run) with
     {
