@@ -9,7 +9,8 @@ namespace Coordinator.Benchmarks;
 
 /// <summary>
 /// Measures how long a default server reloads its state after a failed write. The benchmark closes the server's
-/// database connections, as the write timeout does. The results therefore exclude that timeout.
+/// database connections, as the write timeout does. The results therefore exclude that timeout. Only the peers whose
+/// writes fail reload their state, so the report includes their number.
 /// </summary>
 internal static class ReloadBenchmark
 {
@@ -25,7 +26,7 @@ internal static class ReloadBenchmark
             return 2;
 
         Console.WriteLine(MachineDescription.Description);
-        Console.WriteLine($"{"keys",9} {"longest write s",16} {"all peers s",12} {"CPU s",7}");
+        Console.WriteLine($"{"keys",9} {"longest write s",16} {"reload s",12} {"CPU s",7}");
         foreach (int count in (int[])[keys / 100, keys / 10, keys])
         {
             await using SiloUnderTest silo = SiloUnderTest.BeginBuild(null);
@@ -37,7 +38,8 @@ internal static class ReloadBenchmark
             double Median(Func<Reload, double> figure) => BenchmarkTargetResult.Median(reloads.Select(figure));
             Console.WriteLine(
                 $"{count,9} {Median(one => one.LongestWrite),16:F2} {Median(one => one.Seconds),12:F2} {Median(one => one.ProcessorSeconds),7:F1}"
-                + $"  (longest writes: {string.Join(' ', reloads.Select(one => $"{one.LongestWrite:F2}"))})");
+                + $"  (longest writes: {string.Join(' ', reloads.Select(one => $"{one.LongestWrite:F2}"))};"
+                + $" reloaded peers: {string.Join(' ', reloads.Select(one => one.Peers))})");
         }
 
         return 0;
@@ -56,7 +58,9 @@ internal static class ReloadBenchmark
         Task<TimeSpan> reloaded = WaitForReloadAsync(http, silo, epochs);
         TimeSpan longest = await LongestWriteProbe.UntilAsync(reloaded, () => client.Configuration.PutAsync("bench/probe", ""), PollInterval);
 
-        return new Reload(longest.TotalSeconds, (await reloaded).TotalSeconds, (ProcessUsageReader.Of([silo.Pid]) - processorTime).TotalSeconds);
+        processorTime = ProcessUsageReader.Of([silo.Pid]) - processorTime;
+        int peers = CountReloaded(epochs, (await ReadPeersAsync(http, silo)).Epochs);
+        return new Reload(longest.TotalSeconds, (await reloaded).TotalSeconds, processorTime.TotalSeconds, peers);
     }
 
     private static async Task CloseConnectionsAsync(SiloUnderTest silo)
@@ -67,7 +71,7 @@ internal static class ReloadBenchmark
         await close.ExecuteNonQueryAsync();
     }
 
-    /// <summary>Waits until every peer has a new epoch and has applied its log.</summary>
+    /// <summary>Waits until a peer has a new epoch and every peer has applied its log.</summary>
     private static async Task<TimeSpan> WaitForReloadAsync(HttpClient http, SiloUnderTest silo, long[] epochs)
     {
         long startedAt = Stopwatch.GetTimestamp();
@@ -75,12 +79,14 @@ internal static class ReloadBenchmark
         {
             await Task.Delay(PollInterval);
             (long[] current, bool areCaughtUp) = await ReadPeersAsync(http, silo);
-            if (areCaughtUp && current.Length == epochs.Length && current.Zip(epochs).All(peer => peer.First > peer.Second))
+            if (areCaughtUp && current.Length == epochs.Length && CountReloaded(epochs, current) > 0)
                 return Stopwatch.GetElapsedTime(startedAt);
         }
 
-        throw new InvalidOperationException($"Not all peers reloaded their state within {MaxReloadTime}.");
+        throw new InvalidOperationException($"The peers did not reload their state and catch up within {MaxReloadTime}.");
     }
+
+    private static int CountReloaded(long[] epochsBefore, long[] epochs) => epochs.Zip(epochsBefore).Count(peer => peer.First > peer.Second);
 
     private static async Task<(long[] Epochs, bool AreCaughtUp)> ReadPeersAsync(HttpClient http, SiloUnderTest silo)
     {
@@ -95,5 +101,5 @@ internal static class ReloadBenchmark
         return ([.. peers.Select(peer => Number(peer, "epoch"))], areCaughtUp);
     }
 
-    private sealed record Reload(double LongestWrite, double Seconds, double ProcessorSeconds);
+    private sealed record Reload(double LongestWrite, double Seconds, double ProcessorSeconds, int Peers);
 }
