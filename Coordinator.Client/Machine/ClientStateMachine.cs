@@ -53,6 +53,12 @@ internal sealed partial class ClientStateMachine
         _leases = new LeaseManager(options, _clock, _effects, _callers, _operations);
     }
 
+    /// <summary>
+    /// How many more expired timers of requests the machine handles. The others stay due, and only delay their
+    /// requests. The deadlines of sessions, locks and leases are never delayed.
+    /// </summary>
+    public long RequestTimersLeft { get; set; } = long.MaxValue;
+
     /// <inheritdoc cref="PendingClientEffects.Take"/>
     public IReadOnlyList<ClientEffect> TakeEffects() => _effects.Take();
 
@@ -87,7 +93,7 @@ internal sealed partial class ClientStateMachine
         return _clock.RequestTick(next);
     }
 
-    /// <summary>Advances the clock and processes all expired deadlines before an input is handled.</summary>
+    /// <summary>Advances the clock and processes the expired deadlines before an input is handled.</summary>
     private void Advance(DualClockTimestamp now)
     {
         _clock.Advance(now);
@@ -103,8 +109,11 @@ internal sealed partial class ClientStateMachine
         _leases.LoseOverdue();
 
         CheckLink();
-        while (_operations.TakeDue() is { } due)
+        while (RequestTimersLeft > 0 && _operations.TakeDue() is { } due)
+        {
+            RequestTimersLeft--;
             OnDue(due);
+        }
     }
 
     /// <summary>

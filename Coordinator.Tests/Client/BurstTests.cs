@@ -170,6 +170,25 @@ public sealed class BurstTests
     }
 
     [Fact]
+    public void Timeouts_beyond_the_limit_of_a_turn_wait_for_the_next_one_and_keep_alives_continue()
+    {
+        ClientStateMachineHost host = new();
+        host.AcquireNow("held");
+        TimeSpan deadline = host.Now.Monotonic + TimeSpan.FromSeconds(1);
+        object[] callers = [.. Enumerable.Range(0, 10).Select(_ => host.Submit(new QueryOperation(new Query()) { Deadline = deadline }))];
+        host.Sent.Clear();
+
+        host.Machine.RequestTimersLeft = 4;
+        host.Pass(TimeSpan.FromSeconds(3.5));
+        Assert.Equal(4, callers.Count(host.Completed.ContainsKey));
+        Assert.Contains(host.Sent, frame => frame.KeepAlive is not null);
+
+        host.Machine.RequestTimersLeft = long.MaxValue;
+        host.Pass(TimeSpan.Zero);
+        Assert.All(callers, caller => Assert.IsType<CallResult.TimedOut>(host.Completed[caller]));
+    }
+
+    [Fact]
     public void A_full_session_is_not_reported_to_a_caller_whose_wait_has_ended()
     {
         ClientStateMachineHost host = new();

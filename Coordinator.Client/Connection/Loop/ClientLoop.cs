@@ -18,10 +18,12 @@ namespace Coordinator.Client.Connection;
 /// connection thread reads from the connection. The loop therefore never needs the application's thread pool, and a
 /// response takes effect immediately even if the loop thread is blocked. Invariant: one run of the state machine (a
 /// turn) never waits for the network. The only user code that a turn waits for is the logger. A turn handles
-/// a limited number of inputs and failed calls, so that a burst of calls cannot delay the keep-alives.
+/// a limited number of inputs, timeouts and failed calls, so that a burst of calls cannot delay the keep-alives.
 /// </remarks>
 internal sealed class ClientLoop
 {
+    private const int RequestTimersPerTurn = 256;
+
     private static readonly TimeSpan MaxTimer = TimeSpan.FromDays(1);
 
     private readonly ClientGroupRouter _groups;
@@ -274,6 +276,7 @@ internal sealed class ClientLoop
     private bool RunMachine(ConnectionSocketPump? link, IReadOnlyList<ServerFrame> frames)
     {
         _hasSent = false;
+        _machine.RequestTimersLeft = RequestTimersPerTurn;
         if (_link is { } current)
             _machine.RecordIdleTime(current.Number, current.IdleTime, _clock.Now());
 
@@ -297,6 +300,9 @@ internal sealed class ClientLoop
 
         if (_isExiting && !_machine.HasOpenReleases)
             _releasesCommitted.TrySetResult();
+        if (_machine.RequestTimersLeft == 0)
+            Wake();
+
         return ArmTick() || _hasSent || _isStopped;
     }
 
