@@ -174,12 +174,13 @@ public sealed class BurstTests
     {
         ClientStateMachineHost host = new();
         host.AcquireNow("held");
-        TimeSpan deadline = host.Now.Monotonic + TimeSpan.FromSeconds(1);
+        host.Pass(TimeSpan.FromSeconds(3));
+        TimeSpan deadline = host.Now.Monotonic + TimeSpan.FromSeconds(0.1);
         object[] callers = [.. Enumerable.Range(0, 10).Select(_ => host.Submit(new QueryOperation(new Query()) { Deadline = deadline }))];
         host.Sent.Clear();
 
         host.Machine.RequestTimersLeft = 4;
-        host.Pass(TimeSpan.FromSeconds(3.5));
+        host.Pass(TimeSpan.FromSeconds(0.5));
         Assert.Equal(4, callers.Count(host.Completed.ContainsKey));
         Assert.Contains(host.Sent, frame => frame.KeepAlive is not null);
 
