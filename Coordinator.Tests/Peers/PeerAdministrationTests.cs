@@ -80,6 +80,17 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
+    public async Task Instance_reports_outlast_an_election_among_the_peers_of_one_process()
+    {
+        await RequestAsync(new ClusterRequest { ReportInstance = new ReportInstance { Instance = "a", Name = "web", Prefix = "app/", NextMs = 15_000 } });
+
+        Assert.Equal(ErrorCode.Ok, (await RequestAsync(Transfer(0))).Error);
+
+        ClusterAnswer found = await RequestAsync(new ClusterRequest { FindInstances = new FindInstances { Prefix = "app/" } });
+        Assert.Equal(["web"], found.Instances.Summaries.SelectMany(same => same.Names));
+    }
+
+    [Fact]
     public async Task Transfer_succeeds_if_the_target_is_elected_just_after_the_view_was_read()
     {
         Queue<GroupStatusView> stale = new([Group.Hosted.View()]);

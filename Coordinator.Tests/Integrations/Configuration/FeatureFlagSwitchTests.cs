@@ -157,11 +157,13 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
         ReportInstance earlier =
             new() { Instance = "old", Name = "old", Prefix = _app.Prod, NextMs = 60_000, ListsFeatureFlags = true, FeatureFlags = { "Search" } };
         await group.Client.Cluster.RequestAsync(new ClusterRequest { ReportInstance = earlier }, CancellationToken.None);
+        await group.Client.Cluster.TransferLeadershipAsync();
 
         foreach ((string value, int users) in new[] { ("false", 0), ("true", Users), ("false", 0) })
         {
-            await _app.RunAsync("config", "put", $"{_app.Prod}FeatureManagement/Search", value);
+            CoordctlResult put = await _app.RunAsync("config", "put", $"{_app.Prod}FeatureManagement/Search", value);
 
+            Assert.Contains("is defined in feature_management, so it was turned", put.Error, StringComparison.Ordinal);
             using var settings = (ConfigurationRoot)await Task.Run(() => _app.AddSources(new ConfigurationBuilder()).Build());
             Assert.Equal(users, (await EvaluateAsync(settings, "Search")).Count);
             Assert.DoesNotContain((await Stored.SnapshotAsync(_app.Prod)).Entries, FeatureFlagOverride.IsStoredIn);

@@ -49,8 +49,8 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
                     await ChangeAsync(() => RemoveAsync(new PeerId(request.RemovePeer.PeerId)), either.Token),
                 ClusterRequest.RequestOneofCase.ConfirmUpgrade =>
                     await ConfirmAsync(request.ConfirmUpgrade.Level, either.Token),
-                ClusterRequest.RequestOneofCase.ReportInstance => OfInstances(table => table.Take(request.ReportInstance, Term(), NowMs())),
-                ClusterRequest.RequestOneofCase.FindInstances => OfInstances(table => table.Find(request.FindInstances, Term(), NowMs())),
+                ClusterRequest.RequestOneofCase.ReportInstance => OfInstances(table => table.Take(request.ReportInstance, TermOfReports(), NowMs())),
+                ClusterRequest.RequestOneofCase.FindInstances => OfInstances(table => table.Find(request.FindInstances, TermOfReports(), NowMs())),
                 _ => Rejected(ErrorCode.InvalidRequest, "The request type is not supported by this version."),
             };
         }
@@ -65,7 +65,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
     public int CountInvalidInstances()
     {
         lock (_instances)
-            return _instances.CountInvalid(Term(), NowMs());
+            return _instances.CountInvalid(TermOfReports(), NowMs());
     }
 
     /// <summary>Waits for the change in progress and prevents new changes.</summary>
@@ -86,7 +86,17 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
             return new ClusterAnswer { Instances = ask(_instances) };
     }
 
-    private long Term() => group.Gateway.Leader()?.Status.Term.Value ?? 0;
+    /// <summary>
+    /// Returns a number that changes whenever another silo might have received the instances' reports. A host that runs
+    /// all peers receives every report, also before its first election and between two leaders.
+    /// </summary>
+    private long TermOfReports()
+    {
+        if (group.Host.IsAlone)
+            return 0;
+
+        return group.Gateway.Leader()?.Status.Term.Value ?? 0;
+    }
 
     private long NowMs() => (long)time.GetElapsedTime(0).TotalMilliseconds;
 
