@@ -2,6 +2,7 @@ using System.Text;
 using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Tests.Server;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.FeatureManagement;
 using static Coordinator.Tests.Integrations.Configuration.FlagApplication;
@@ -68,6 +69,28 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
         Assert.Contains("DefaultRolloutPercentage must be", rejection.Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_host_whose_filters_are_unknown_rejects_only_misspelled_built_in_filters(bool hidesRegistrations)
+    {
+        _app.WriteAppSettings("{}");
+        using IHost? host = hidesRegistrations
+            ? await Task.Run(() => new HostBuilder().ConfigureAppConfiguration(sources => _app.AddSources(sources)).Build())
+            : null;
+        if (!hidesRegistrations)
+            await _app.StartAsync("{}", builder => builder.Services.AddSingleton<IFeatureFilterMetadata>(_ => new OwnFilter()));
+        await UntilAsync(async () => !(await _app.RunAsync("flag", "list", "--prefix", _app.Prod)).Error.Contains("unverified", StringComparison.Ordinal));
+
+        foreach (string name in new[] { "Microsoft.Targetting", "microsoft.precentage", "Microsoft.TimeWindo" })
+            Assert.Contains("name must be", await RejectionOfAsync(name), StringComparison.Ordinal);
+        foreach (string name in new[] { "Microsoft.Own", "Microsoft.TargetingV2" })
+            Assert.DoesNotContain("name must be", await RejectionOfAsync(name), StringComparison.Ordinal);
+
+        async Task<string> RejectionOfAsync(string filter) =>
+            (await Record.ExceptionAsync(() => RollOutAsync(WithFilter($$"""{"name":"{{filter}}"}"""))))?.Message ?? "";
+    }
+
     [Fact]
     public async Task Correct_flags_are_validated_and_a_mistyped_field_is_unread()
     {
@@ -78,6 +101,7 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
         ReleaseCheck custom = await RollOutAsync(WithFilter("""{"name":"Microsoft.Own"}"""));
         ReleaseCheck mistyped = await RollOutAsync(ListOf("""{"id":"Other","enabeld":true}"""));
 
+        await Assert.ThrowsAsync<ReleaseRefusedException>(() => RollOutAsync(WithFilter("""{"name":"Microsoft.Unregistered"}""")));
         Assert.Equal((1, 3), (inList.ValidatedKeys.Count, earlier.ValidatedKeys.Count));
         Assert.Single(custom.UnvalidatedKeys);
         Assert.Single(mistyped.UnreadKeys);

@@ -8,10 +8,15 @@ namespace Coordinator.Configuration.Provider;
 /// Finds the mistakes in the definition of a feature flag, without a dependency on Microsoft.FeatureManagement. The
 /// messages contain no values, because any value can be secret.
 /// </summary>
-/// <param name="customFilters">The aliases of the filters that the application has registered.</param>
-internal sealed partial class FeatureFlagRules(IReadOnlyCollection<string> customFilters)
+/// <param name="customFilters">The aliases of the application's own filters, or null if they are unknown.</param>
+internal sealed partial class FeatureFlagRules(IReadOnlyCollection<string>? customFilters)
 {
     private const string Vendor = "Microsoft.";
+
+    /// <summary>The most adjacent characters that one typing mistake changes.</summary>
+    private const int MaxTypoLength = 2;
+
+    private static readonly string[] BuiltInFilters = [$"{Vendor}Percentage", $"{Vendor}Targeting", $"{Vendor}TimeWindow"];
 
     /// <summary>
     /// Returns a sentence for each mistake, also in the parts that only apply after the flag is turned on.
@@ -82,15 +87,34 @@ internal sealed partial class FeatureFlagRules(IReadOnlyCollection<string> custo
     private IEnumerable<string?> CheckFilter(FeatureFlagDefinition flag, string filter)
     {
         string name = flag.Settings[$"{filter}:name"]!, parameters = $"{filter}:parameters";
-        bool isMistyped = name.StartsWith(Vendor, StringComparison.OrdinalIgnoreCase) && !customFilters.Contains(name, StringComparer.OrdinalIgnoreCase);
         return BuiltInName(name) switch
         {
             "PERCENTAGE" => [CheckWholePercentage(flag, $"{parameters}:Value")],
             "TARGETING" => CheckAudience(flag, $"{parameters}:Audience"),
             "TIMEWINDOW" => [CheckTime(flag, $"{parameters}:Start"), CheckTime(flag, $"{parameters}:End")],
-            null when isMistyped => [Describe(flag, $"{filter}:name", $"{Vendor}Percentage, {Vendor}Targeting, {Vendor}TimeWindow or a filter of your own")],
+            null when IsMistyped(name) => [Describe(flag, $"{filter}:name", $"{string.Join(", ", BuiltInFilters)} or a filter of your own")],
             _ => [],
         };
+    }
+
+    private bool IsMistyped(string filter)
+    {
+        // Any other name could belong to a filter of the application.
+        if (customFilters is null)
+            return BuiltInFilters.Any(builtIn => IsTypoOf(filter.ToUpperInvariant(), builtIn.ToUpperInvariant()));
+
+        return filter.StartsWith(Vendor, StringComparison.OrdinalIgnoreCase) && !customFilters.Contains(filter, StringComparer.OrdinalIgnoreCase);
+    }
+
+    /// <summary>Returns whether two names differ in only one short part. An added suffix such as V2 is no typo.</summary>
+    private static bool IsTypoOf(string name, string expected)
+    {
+        int start = name.AsSpan().CommonPrefixLength(expected);
+        if (start < Vendor.Length || start == expected.Length)
+            return false;
+
+        int end = name[start..].Reverse().Zip(expected[start..].Reverse()).TakeWhile(pair => pair.First == pair.Second).Count();
+        return Math.Max(name.Length, expected.Length) - start - end <= MaxTypoLength;
     }
 
     private static IEnumerable<string?> CheckAudience(FeatureFlagDefinition flag, string audience) => flag.Settings.ChildNames(audience).Count == 0

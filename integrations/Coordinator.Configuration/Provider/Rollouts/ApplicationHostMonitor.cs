@@ -37,7 +37,7 @@ internal sealed class ApplicationHostMonitor(IHost host, HostIntegrationServices
 
     public IConfiguration? Configuration { get; } = host.Services.GetService<IConfiguration>();
 
-    public FeatureFlagRules FlagRules { get; } = new(hook is null ? [] : CustomFilterFinder.AliasesIn(hook.Services));
+    public FeatureFlagRules FlagRules { get; } = new(hook is null ? null : CustomFilterFinder.AliasesIn(hook.Services));
 
     public HostIntegrationServices? Hook => hook;
 
