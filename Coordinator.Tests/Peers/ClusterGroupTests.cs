@@ -1,7 +1,9 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
+using Coordinator.Peers;
 using Coordinator.Peers.Storage;
+using Coordinator.Peers.Threads;
 using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
@@ -36,6 +38,30 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         await _silos.StartAsync("a");
         await OneClusterAsync();
         await PutAsync("b", "founded");
+    }
+
+    [Fact]
+    public async Task A_burst_on_a_dedicated_thread_keeps_its_order_and_does_not_delay_a_lease_renewal()
+    {
+        await _silos.StartAsync(SilosInMemory.Ids);
+        await OneClusterAsync();
+        (string leader, _) = await LeaderAndOtherAsync();
+        await PutAsync(leader, "ready");
+        GroupGateway gateway = _silos[leader].Gateway.ForDedicatedThread();
+        CommandAnswer[] burst = [];
+        CommandAnswer renewal = new();
+
+        await SingleThreadContext.RunAsync("connection", async () =>
+        {
+            Task<CommandAnswer>[] puts = [.. Enumerable.Range(0, 1_000).Select(i => gateway.ExecuteAsync(Put($"{i}"), CancellationToken.None))];
+            renewal = await gateway.ExecuteAsync(new Command { RenewLease = new RenewLease { Name = "lease", LeaseId = 1 } }, CancellationToken.None);
+            burst = await Task.WhenAll(puts);
+        }).WaitAsync(WaitTimeout);
+
+        Assert.All(burst, put => Assert.Equal(ErrorCode.Ok, put.Result.Error));
+        long[] indexes = [.. burst.Select(put => put.Position.Index)];
+        Assert.Equal(indexes.Order(), indexes);
+        Assert.InRange(renewal.Position.Index, indexes[0], indexes[^1]);
     }
 
     [Fact]

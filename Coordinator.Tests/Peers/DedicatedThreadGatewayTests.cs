@@ -14,7 +14,7 @@ public sealed class DedicatedThreadGatewayTests
             where method is { IsVirtual: true, IsFinal: false } && method.DeclaringType == typeof(GroupGateway)
             select method.Name;
 
-        // An authorization is a query, which must pass through the view to bypass the burst queue.
+        // An authorization is a query, which must pass through the view to use the view's queue for bursts.
         Assert.Equal([nameof(GroupGateway.AuthorizeAsync)], inherited);
     }
 }

@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
 using Coordinator.Peers;
+using Coordinator.Peers.Threads;
 using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Peers;
@@ -165,6 +166,26 @@ public sealed class RequestBurstLimiterTests
         Assert.True(Send(session: 1, count: 1)[0].IsCompleted);
         SendOpen(1, canWait: false);
         Assert.False(Send(session: 1, count: 1)[0].IsCompleted);
+    }
+
+    [Fact]
+    public async Task A_queue_in_the_context_of_its_callers_starts_every_request_on_their_thread()
+    {
+        ConcurrentBag<string?> threads = [];
+        RequestBurstLimiter queue = new(() => Task.Run(() => true), _ => { }, _time, usesCallerContext: true);
+
+        await SingleThreadContext.RunAsync("connection", () => Task.WhenAll(Enumerable.Range(0, 5 * RequestBurstLimiter.MinLimit).Select(_ => queue.RunAsync(
+            session: 1,
+            canWait: false,
+            async hasLeader =>
+            {
+                threads.Add(Thread.CurrentThread.Name);
+                await Task.Yield();
+                return hasLeader;
+            },
+            CancellationToken.None)))).WaitAsync(WaitTimeout);
+
+        Assert.Equal(["connection"], threads.Distinct());
     }
 
     private void SendOpen(int count, bool canWait)

@@ -5,11 +5,11 @@ using Coordinator.Grains.Backup;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// The view of a gateway for callers on a dedicated thread. Their requests bypass the
-/// <see cref="RequestBurstLimiter"/>, whose queue needs the thread pool.
+/// The view of a gateway for one connection on dedicated threads. The view has its own queue for bursts, because the
+/// gateway's queue needs the thread pool.
 /// </summary>
-/// <remarks>Invariant: the view owns no state, and passes every request to <paramref name="inner"/>.</remarks>
-internal sealed class DedicatedThreadGateway(GroupGateway inner) : GroupGateway(inner.Group, inner.Host)
+/// <remarks>Invariant: the view owns no other state, and passes every request to <paramref name="inner"/>.</remarks>
+internal sealed class DedicatedThreadGateway(GroupGateway inner, RequestBurstLimiter bursts) : GroupGateway(inner.Group, inner.Host)
 {
     public override bool IsReady => inner.IsReady;
 
@@ -21,9 +21,9 @@ internal sealed class DedicatedThreadGateway(GroupGateway inner) : GroupGateway(
 
     internal override PeerLoop? LeaderInProcess => inner.LeaderInProcess;
 
-    public override Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned) => inner.ExecuteUnqueuedAsync(command, abandoned);
+    public override Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned) => inner.ExecuteInTurnAsync(bursts, command, abandoned);
 
-    public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned) => inner.QueryUnqueuedAsync(query, abandoned);
+    public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned) => inner.QueryInTurnAsync(bursts, query, abandoned);
 
     public override Task<KeepAliveAnswer> KeepAliveAsync(long sessionId, CancellationToken abandoned) => inner.KeepAliveAsync(sessionId, abandoned);
 

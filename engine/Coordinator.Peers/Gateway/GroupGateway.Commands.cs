@@ -24,11 +24,18 @@ public partial class GroupGateway
     internal Task<CommandAnswer> ExecuteLocallyAsync(Command command, CancellationToken abandoned) =>
         ExecuteAsync(command, new RequestOrigin(_time.GetTimestamp(), IsForwarded: true), abandoned);
 
-    private Task<CommandAnswer> ExecuteInTurnAsync(Command command, CancellationToken abandoned) => _bursts.RunAsync(
-        RequestBurstLimiter.SessionOf(command),
-        canWait: command.AcquireLock is { WaitUs: not 0 },
-        hasLeader => hasLeader ? ExecuteUnqueuedAsync(command, abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText)),
-        abandoned);
+    /// <summary>Executes a command, which waits for its turn during a burst unless it is exempt.</summary>
+    internal Task<CommandAnswer> ExecuteInTurnAsync(RequestBurstLimiter bursts, Command command, CancellationToken abandoned)
+    {
+        if (!RequestBurstLimiter.AppliesTo(command))
+            return ExecuteUnqueuedAsync(command, abandoned);
+
+        return bursts.RunAsync(
+            RequestBurstLimiter.SessionOf(command),
+            canWait: command.AcquireLock is { WaitUs: not 0 },
+            hasLeader => hasLeader ? ExecuteUnqueuedAsync(command, abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText)),
+            abandoned);
+    }
 
     /// <summary>Repeats a write that outpaces snapshots, because its caller has no request ID for a retry.</summary>
     private Task<CommandAnswer> ExecuteAfterBacklogAsync(Command command, CancellationToken abandoned) =>

@@ -6,13 +6,20 @@ namespace Coordinator.Grains;
 
 public partial class GroupGateway
 {
-    private Task<QueryAnswer> QueryInTurnAsync(Query query, CancellationToken abandoned) => _bursts.RunAsync(
-        RequestBurstLimiter.Queries,
-        canWait: false,
-        hasLeader => hasLeader
-            ? QueryAsync(query, NewOrigin(), abandoned)
-            : Task.FromResult(new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCode, Message = NoLeaderText }),
-        abandoned);
+    /// <summary>Executes a query, which waits for its turn during a burst unless it is exempt.</summary>
+    internal Task<QueryAnswer> QueryInTurnAsync(RequestBurstLimiter bursts, Query query, CancellationToken abandoned)
+    {
+        if (!RequestBurstLimiter.AppliesTo(query))
+            return QueryUnqueuedAsync(query, abandoned);
+
+        return bursts.RunAsync(
+            RequestBurstLimiter.Queries,
+            canWait: false,
+            hasLeader => hasLeader
+                ? QueryUnqueuedAsync(query, abandoned)
+                : Task.FromResult(new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCode, Message = NoLeaderText }),
+            abandoned);
+    }
 
     /// <summary>Makes the smallest read that needs the leader and a quorum, and returns whether they exist.</summary>
     internal async Task<bool> ReachLeaderAsync()

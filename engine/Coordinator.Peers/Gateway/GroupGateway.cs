@@ -60,9 +60,6 @@ public partial class GroupGateway : IAsyncDisposable
 
     internal IGatewayHost Host { get; }
 
-    /// <summary>The gateway that a caller on a dedicated thread must use.</summary>
-    internal GroupGateway ForDedicatedThread => QueuesBursts ? field ??= new DedicatedThreadGateway(this) : this;
-
     /// <summary>The number of events that may have changed the leader or this silo's view of the leader.</summary>
     internal long Changes => Interlocked.Read(ref _changes);
 
@@ -95,16 +92,14 @@ public partial class GroupGateway : IAsyncDisposable
     public virtual Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(command);
-        return QueuesBursts && RequestBurstLimiter.AppliesTo(command)
-            ? ExecuteInTurnAsync(command, abandoned)
-            : ExecuteUnqueuedAsync(command, abandoned);
+        return QueuesBursts ? ExecuteInTurnAsync(_bursts, command, abandoned) : ExecuteUnqueuedAsync(command, abandoned);
     }
 
     /// <summary>Executes a query. The read is linearizable unless the query requests a serializable read.</summary>
     public virtual Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
     {
         ArgumentNullException.ThrowIfNull(query);
-        return QueuesBursts && RequestBurstLimiter.AppliesTo(query) ? QueryInTurnAsync(query, abandoned) : QueryUnqueuedAsync(query, abandoned);
+        return QueuesBursts ? QueryInTurnAsync(_bursts, query, abandoned) : QueryUnqueuedAsync(query, abandoned);
     }
 
     /// <summary>
@@ -198,7 +193,12 @@ public partial class GroupGateway : IAsyncDisposable
             : ExecuteAsync(command, NewOrigin(), abandoned);
 
     /// <summary>Executes a query without waiting for its turn during a burst.</summary>
-    internal Task<QueryAnswer> QueryUnqueuedAsync(Query query, CancellationToken abandoned) => QueryAsync(query, NewOrigin(), abandoned);
+    private Task<QueryAnswer> QueryUnqueuedAsync(Query query, CancellationToken abandoned) => QueryAsync(query, NewOrigin(), abandoned);
+
+    /// <summary>Creates the gateway for the requests of one synchronization context with dedicated threads.</summary>
+    internal GroupGateway ForDedicatedThread() => QueuesBursts
+        ? new DedicatedThreadGateway(this, new RequestBurstLimiter(ReachLeaderAsync, RunInBackground, _time, usesCallerContext: true))
+        : this;
 
     /// <inheritdoc cref="RequestBurstLimiter.QueueEarly"/>
     internal Task? QueueEarly(ClientFrame frame, CancellationToken abandoned) => frame switch

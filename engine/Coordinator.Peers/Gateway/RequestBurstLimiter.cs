@@ -15,7 +15,10 @@ namespace Coordinator.Peers;
 /// </remarks>
 /// <param name="reachLeader">Makes a round trip to the leader, and returns whether there is a leader.</param>
 /// <param name="runInBackground">Tracks the task that empties the queue.</param>
-internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<Task> runInBackground, TimeProvider time)
+/// <param name="usesCallerContext">
+/// Whether the queue runs in the synchronization context that all its callers share, instead of on the thread pool.
+/// </param>
+internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<Task> runInBackground, TimeProvider time, bool usesCallerContext = false)
 {
     public const int MinLimit = 128;
     public const int MaxLimit = 1_024;
@@ -78,7 +81,7 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
         else if (Enqueue(session) is { } turn)
         {
             using (CancelWith(turn, abandoned))
-                hasLeader = await turn.Task.ConfigureAwait(false);
+                hasLeader = await turn.Task.ConfigureAwait(usesCallerContext);
         }
         _givenTurn = default;
         Open(canWait);
@@ -162,7 +165,7 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
             if (!_isBurst && GetRoom() > 0)
                 return null;
             if (!_isBurst)
-                runInBackground(Task.Run(DrainAsync));
+                runInBackground(usesCallerContext ? DrainLaterAsync() : Task.Run(DrainAsync));
             _isBurst = true;
             return AddTurn(session);
         }
@@ -181,13 +184,21 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
         return turn;
     }
 
+    /// <summary>Empties the queue in the caller's context, after the caller has left the lock.</summary>
+    private async Task DrainLaterAsync()
+    {
+        await Task.Yield();
+        await DrainAsync();
+    }
+
     private async Task DrainAsync()
     {
+        ConfigureAwaitOptions context = usesCallerContext ? ConfigureAwaitOptions.ContinueOnCapturedContext : ConfigureAwaitOptions.None;
         while (true)
         {
             // After an exception, the next batch starts anyway, and its requests report the error.
             Task<bool> roundTrip = reachLeader();
-            await ((Task)roundTrip).ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)roundTrip).ConfigureAwait(context | ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.SuppressThrowing);
             bool hasLeader = !roundTrip.IsCompletedSuccessfully || await roundTrip;
             for (int left = BeginBatch(); left > 0 || !hasLeader;)
             {

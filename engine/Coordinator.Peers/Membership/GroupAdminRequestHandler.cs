@@ -143,7 +143,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
                 return Rejected(ErrorCode.MemberNotUpgraded, why);
             await SingleThreadTaskCombinators.Delay(NewsInterval, time, cancellationToken);
         }
-        CommandAnswer response = await group.Gateway.ForDedicatedThread.ExecuteAsync(
+        CommandAnswer response = await group.Gateway.ExecuteUnqueuedAsync(
             new Command { Caller = group.Host.Caller, RaiseFeatureLevel = new RaiseFeatureLevel { Level = level } }, cancellationToken);
         if (response.Result.Error != ErrorCode.Ok)
             return Rejected(response.Result.Error, response.Message);
@@ -176,7 +176,7 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
         if (group.Gateway.Leader()?.Peer == peer)
             await _transfer.ToAsync(PeerId.None, _stopping.Token);
         var change = new ChangePeers { Changes = { new PeerChange { Remove = peer.Value } } };
-        CommandAnswer response = await group.Gateway.ForDedicatedThread.ExecuteAsync(
+        CommandAnswer response = await group.Gateway.ExecuteUnqueuedAsync(
             new Command { Caller = group.Host.Caller, ChangePeers = change }, _stopping.Token);
         if (response.Result.Error != ErrorCode.Ok)
             return Rejected(response.Result.Error, response.Message);

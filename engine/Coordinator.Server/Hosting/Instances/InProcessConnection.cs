@@ -35,9 +35,9 @@ internal static class InProcessConnection
         IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, Caller caller, CancellationToken stopping)
     {
         InMemoryMessageChannel channel = new();
-        GroupGateway[] unqueued = [.. gateways.Select(gateway => gateway.ForDedicatedThread)];
+        GroupGateway[] own = [.. gateways.Select(gateway => gateway.ForDedicatedThread())];
         // The connection logs its own failure, and ends when either side closes it.
-        _ = SingleThreadContext.RunAsync("Coordinator own client", () => ServeAsync(channel, unqueued, options, clusterId, log, caller, stopping));
+        _ = SingleThreadContext.RunAsync("Coordinator own client", () => ServeAsync(channel, own, options, clusterId, log, caller, stopping));
         return channel.OtherEnd;
     }
 

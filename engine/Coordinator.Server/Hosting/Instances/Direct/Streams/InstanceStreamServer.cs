@@ -115,7 +115,7 @@ internal sealed class InstanceStreamServer(
             using SslStream tls = Authenticate(socket);
             using StreamFromClientInstance stream = new(socket, tls);
             stream.Run(served => InProcessConnection.ServeAsync(
-                served, [.. groups.Gateways.Select(gateway => gateway.ForDedicatedThread)], options, cluster.Id, log, _stopping.Token));
+                served, [.. groups.Gateways.Select(gateway => gateway.ForDedicatedThread())], options, cluster.Id, log, _stopping.Token));
         }
         // Anyone who reaches the port can cause a failure, which must not end the process.
         catch (Exception e)
