@@ -208,6 +208,31 @@ public sealed class BurstTests
     }
 
     [Fact]
+    public void A_wait_that_a_responsive_cluster_has_not_handled_is_logged_with_the_number_of_open_requests()
+    {
+        ClientStateMachineHost host = new();
+        host.AcquireNow("held");
+        var (_, caller, acquire) = host.StartAcquire(TimeSpan.FromMinutes(5), "late");
+
+        // The request waits for its next session. Repeated responses show that the server is not unresponsive.
+        for (int second = 0; second < 9; second++)
+        {
+            host.Sent.Clear();
+            host.Respond(acquire, ErrorCode.TooManyHoldings);
+            host.Pass(TimeSpan.FromSeconds(1));
+            foreach (ClientFrame keepAlive in host.Sent.Where(frame => frame.KeepAlive is not null).ToArray())
+                host.RespondToKeepAlive(keepAlive);
+        }
+
+        // A late tick, as in a burst, does not count against the connection.
+        host.Respond(acquire, ErrorCode.TooManyHoldings);
+        host.Pass(TimeSpan.FromSeconds(2));
+
+        Assert.DoesNotContain(caller, host.Completed.Keys);
+        Assert.Equal("Open requests of this client: 1.", Assert.Single(host.Logged.OfType<ClientDiagnosticEvent.ClusterAwaited>()).Reason);
+    }
+
+    [Fact]
     public void Releases_beyond_the_limit_of_the_server_wait_in_order_and_keep_alives_continue()
     {
         ClientStateMachineHost host = new();

@@ -87,6 +87,8 @@ internal static class BurstBenchmark
         await instance.RequestAsync("await-work");
         await instance.RequestAsync("hold");
         await Task.Delay(SettleTime, stopped);
+        ApplicationProcess[] recording = program is null ? [primary, other] : [];
+        await Task.WhenAll(recording.Select(one => one.RequestAsync("record")));
 
         using CgroupCpuLimiter limit = CgroupCpuLimiter.Apply(instance.Pid, Cores);
         long startedAt = Stopwatch.GetTimestamp();
@@ -96,8 +98,20 @@ internal static class BurstBenchmark
 
         // A session that received no keep-alive at the end of the burst expires only afterward.
         await Task.Delay(SettleTime, stopped);
+        if (instance.LostAt.IsCompleted)
+            await PrintEventsAsync(recording);
+
         int[] counts = [.. response.Split(' ').Select(count => int.Parse(count, CultureInfo.InvariantCulture))];
         return new Result(!instance.LostAt.IsCompleted, counts[0], counts[1], duration, cpu);
+    }
+
+    private static async Task PrintEventsAsync(ApplicationProcess[] instances)
+    {
+        foreach ((ApplicationProcess instance, string role) in instances.Zip(["primary", "other"]))
+        {
+            foreach (string line in (await instance.RequestAsync("events")).Split(EventRecorder.Separator, StringSplitOptions.RemoveEmptyEntries))
+                Console.WriteLine($"    {role,-8}{line}");
+        }
     }
 
     private static void Print(string build, List<Result> results)

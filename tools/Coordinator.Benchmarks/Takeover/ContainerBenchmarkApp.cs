@@ -4,6 +4,7 @@ using Coordinator.Hosting;
 using Coordinator.InApplication;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Benchmarks.Takeover;
 
@@ -42,8 +43,12 @@ internal static class ContainerBenchmarkApp
             builder.Services.AddPartitionedService<Projector>($"{name}/partitions", options => options.PartitionCount = Partitions);
             builder.Services.AddScheduledJob<Job>($"{name}/job", job => job.Schedule = "1s");
         }
+        using EventRecorder events = new();
+        builder.Logging.AddProvider(events);
         return TakeoverBenchmarkApp.Serve(builder, line => line switch
         {
+            "record" => $"{events.IsStarted = true}",
+            "events" => events.ToString(),
             "await-work" => Starting.Wait(TimeSpan.FromMinutes(1)) ? "working" : throw new TimeoutException("The background work has not started."),
             "compute" or "idle" => $"{_isComputing = line == "compute"}",
             _ => null,
