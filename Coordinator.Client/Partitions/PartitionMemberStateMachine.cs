@@ -213,7 +213,9 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         }
 
         bool isMember = _members.TryGetValue(key, out (long Joined, PartitionMemberRecord Record) current);
-        if (isMember ? !wasMember && !current.Record.ReadsChanges : key == _key)
+        bool hasOlderVersionJoined = isMember && !wasMember && !current.Record.ReadsChanges;
+        bool isOwnRecordMissing = !isMember && key == _key;
+        if (hasOlderVersionJoined || isOwnRecordMissing)
             RewriteRecord();
 
         bool hasExited = entry is null && _exiting.Remove(key);

@@ -266,16 +266,17 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
 
     private void Drop(Slot slot, PartitionStopReason reason)
     {
-        bool isStaying = Handovers.Remove(slot.Name) || slot.Unwanted is null;
+        // A partition that was dropped earlier is already queued to stop, unless it was still waiting for a successor.
+        bool isNotQueuedToStop = Handovers.Remove(slot.Name) || slot.Unwanted is null;
         slot.Unwanted = reason;
 
         if (slot.Phase is Phase.Queued or Phase.AcquireDelay)
             Enqueue(slot);
-        else if (isStaying && NeedsPacedHandover(slot, reason))
+        else if (isNotQueuedToStop && NeedsPacedHandover(slot, reason))
             Handovers.Add(slot.Name);
         else if (reason == PartitionStopReason.Stopping)
             _toCancel.Enqueue(slot);
-        else if (isStaying)
+        else if (isNotQueuedToStop)
             _toMove.Enqueue(slot);
     }
 

@@ -68,13 +68,14 @@ internal sealed class SiloPoller(
             if (response.IsCompletedSuccessfully)
                 return await response;
 
-            bool hasReturned = probes.PortOf(other) == PortProbeResult.Unreachable && !reports.IsReached(other);
+            // Read the previous probe's result before ReportAsync replaces it.
+            bool wasUnreachable = probes.PortOf(other) == PortProbeResult.Unreachable && !reports.IsReached(other);
             await ReportAsync(other, port, isLost: probe >= ProbesOfLostPoll, stopping);
 
             // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
             bool acceptsButDoesNotRespond = port == PortProbeResult.Open && !response.IsCompletedSuccessfully;
             bool hasFailedAfterSeveralProbes = response.IsFaulted && probe >= ProbesOfLostPoll;
-            bool hasStaleConnections = acceptsButDoesNotRespond && (hasReturned || hasFailedAfterSeveralProbes);
+            bool hasStaleConnections = acceptsButDoesNotRespond && (wasUnreachable || hasFailedAfterSeveralProbes);
             if (options.OwnsMembership && hasStaleConnections && SiloDisconnectMonitor.TryClose(services, other))
             {
                 forwarded.Fail(other);

@@ -67,12 +67,14 @@ public static class JobRules
         if (acquire.Run is not { } run)
             return null;
 
-        bool isTried = acquire is
+        bool isPlainTryAcquire = acquire is
         {
             Kind: HoldingKind.Lock, Shared: false, Upgrade: false, Reentrant: false, Kept: false, Also.Count: 0, AtLeastUs: 0, WaitUs: 0,
         };
-        if (!isTried)
+        if (!isPlainTryAcquire)
             return Invalid("A job run must acquire a single exclusive lock without waiting. The lock cannot be cached or reentrant.");
+
+        // LockCommandRules.CheckValue rejects any other value.
         if (acquire.Value.Length == 0)
             return Invalid($"A lock that is acquired for a job run must have the value \"{RunValue}\".");
         if (run.ScheduleVersion <= 0)

@@ -200,7 +200,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
 
         // If the wait time has already elapsed, the request is still sent as a single attempt without waiting.
         TimeSpan remaining = WaitEnd - now;
-        return IsTry || remaining <= TimeSpan.Zero ? 0 : Microseconds(remaining);
+        return Wait == TimeSpan.Zero || remaining <= TimeSpan.Zero ? 0 : Microseconds(remaining);
     }
 
     // Round up, so that a wait of less than a microsecond does not become zero, which means no waiting.

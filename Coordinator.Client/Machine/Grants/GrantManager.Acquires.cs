@@ -285,8 +285,8 @@ internal sealed partial class GrantManager
             return;
         }
 
-        bool isEnd = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired || IsOverLimit(acquire, result);
-        if (acquire.IsProbe && CanWait(acquire) && (isEnd || result.Error == ErrorCode.GrantsHeldBack))
+        bool isUnavailable = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired || IsOverLimit(acquire, result);
+        if (acquire.IsProbe && CanWait(acquire) && (isUnavailable || result.Error == ErrorCode.GrantsHeldBack))
         {
             ResolveAndRequeue(acquire);
             return;
@@ -294,7 +294,7 @@ internal sealed partial class GrantManager
 
         bool isRepeatable = result.Outcome == Outcome.Cancelled
             || (result.Error == ErrorCode.LockAlreadyHeld && acquire.Upgrades is null);
-        if (NeedsAnotherAttempt(acquire, result, isEnd, isRepeatable))
+        if (NeedsAnotherAttempt(acquire, result, isUnavailable, isRepeatable))
         {
             ResolveAndRequeue(acquire);
             return;
@@ -302,7 +302,7 @@ internal sealed partial class GrantManager
 
         // A retry can succeed in two cases: the request was canceled but not by this client, or the request reached the
         // cluster before this client's own release of the lock did.
-        bool canRetrySucceed = isRepeatable && !isEnd;
+        bool canRetrySucceed = isRepeatable && !isUnavailable;
         if ((canRetrySucceed && ShouldReacquire(acquire, result)) || MakeRoomFor(acquire, result))
         {
             Reacquire(acquire);
@@ -318,19 +318,21 @@ internal sealed partial class GrantManager
         if (result.Error == ErrorCode.LockNotHeld && acquire.Upgrades is { Node: not null } gone)
             LoseRevoked(gone);
 
-        callers.Complete(acquire, isEnd || isRepeatable
+        callers.Complete(acquire, isUnavailable || isRepeatable
             ? new CallResult.NotAcquired()
             : new CallResult.Rejected(result.Error, response.Message, result.Quota));
         Resolve(acquire);
     }
 
-    /// <summary>Returns whether a canceled attempt has left it unknown whether the lock is free.</summary>
-    private bool NeedsAnotherAttempt(AcquireOperation acquire, CommandResult result, bool isEnd, bool isRepeatable)
+    /// <summary>Returns whether a canceled request returns to the client-side queue for another attempt.</summary>
+    private bool NeedsAnotherAttempt(AcquireOperation acquire, CommandResult result, bool isUnavailable, bool isRepeatable)
     {
         bool isCanceledByThisClient = acquire.Cancel is not null;
         if (isCanceledByThisClient)
-            return isRepeatable || NeedsNextSession(acquire, result) || (isEnd && CanWait(acquire));
+            return isRepeatable || NeedsNextSession(acquire, result) || (isUnavailable && CanWait(acquire));
 
+        // A cancellation does not show whether the lock is free, so a caller without wait time gets one last try.
+        // ShouldReacquire handles a caller that can still wait.
         return result.Outcome == Outcome.Cancelled && !CanWait(acquire);
     }
 

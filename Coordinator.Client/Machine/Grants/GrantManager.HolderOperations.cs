@@ -70,6 +70,7 @@ internal sealed partial class GrantManager
         callers.Complete(operation, new CallResult.Responded(response));
 
         // The handle already acts as a read lock, so the downgrade is retried until the cluster applies it.
+        // MeansNotHeld includes Ok, so the retries end on success or when the lock is no longer held.
         if (operation.IsDowngrade && holding.Node is not null && !ErrorCodeClassifier.MeansNotHeld(response.Result.Error))
         {
             open.Reissue(operation);

@@ -96,8 +96,9 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
         if (!NeedsSlot(acquire) || HasSlotFor(acquire))
             return true;
 
-        // Without a slot, the request is sent as a probe, which does not wait. A probe that failed waits for a slot.
-        return acquire.SlotPlace is null && !IsAdditionalWait(acquire);
+        // Without a slot, the request is sent as a probe, which does not wait. A probe that failed waits for a slot,
+        // and so does a request for a semaphore that already has a pending request.
+        return acquire.SlotPlace is null && !IsAdditionalSemaphoreWait(acquire);
     }
 
     /// <summary>
@@ -260,11 +261,11 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
     // for the upgrader's read lock.
     private static bool NeedsSlot(AcquireOperation acquire) => acquire is { IsTrying: false, Upgrades: null };
 
-    private static bool IsAdditionalWait(AcquireOperation acquire) => acquire.Request.IsCounted && acquire.Queues[0].Acquires.Count > 0;
+    private static bool IsAdditionalSemaphoreWait(AcquireOperation acquire) => acquire.Request.IsCounted && acquire.Queues[0].Acquires.Count > 0;
 
     // If a semaphore already has a pending request, further requests for that semaphore can use only half of the wait
     // slots. The other half remains available for other resources.
-    private bool HasSlotFor(AcquireOperation acquire) => _usedSlots < options.MaxOpenRequests / (IsAdditionalWait(acquire) ? 2 : 1);
+    private bool HasSlotFor(AcquireOperation acquire) => _usedSlots < options.MaxOpenRequests / (IsAdditionalSemaphoreWait(acquire) ? 2 : 1);
 
     private bool PassesWaiters(LocalWaitQueue queue, AcquireOperation acquire)
     {

@@ -77,7 +77,7 @@ internal sealed class PostgresAddressFile(string dataFolder, PostgresOsAccount u
     /// <summary>
     /// Parses the recorded address. Returns <see langword="null"/> if no address is recorded or a power failure emptied
     /// the file. Also returns <see langword="null"/> if this data folder is a copy and the address belongs to the
-    /// original.
+    /// original, unless <paramref name="mayChange"/> is false because other silos might use that address.
     /// </summary>
     private PostgresAddress? Read(string[] lines, bool mayChange)
     {

@@ -47,13 +47,13 @@ public sealed record ClusterRestore
     /// </summary>
     public string? Problem(int groups)
     {
-        string? problem = Incomplete(groups) ?? Files.Select(file => Foreign(file, groups)).FirstOrDefault(Is);
+        string? problem = Incomplete(groups) ?? Files.Select(file => Foreign(file, groups)).FirstOrDefault(IsProblem);
         if (problem is not null)
             return problem;
         if (Floor > RestoredState.StartMax)
             return $"the floor {Floor} exceeds the maximum of {RestoredState.StartMax}. Correct or omit --floor";
 
-        return Files.Select(GetMismatch).FirstOrDefault(Is);
+        return Files.Select(GetMismatch).FirstOrDefault(IsProblem);
     }
 
     /// <summary>
@@ -89,7 +89,7 @@ public sealed record ClusterRestore
     internal CoordinationState Create(GroupMembership membership, long start, Term term) =>
         RestoredState.Of(Files[membership.Group].State, membership, start, term, GracePeriodUs);
 
-    private static bool Is(string? problem) => problem is not null;
+    private static bool IsProblem(string? problem) => problem is not null;
 
     /// <summary>
     /// Checks that the files belong to one cluster and contain each of its groups exactly once. Returns the problem, or

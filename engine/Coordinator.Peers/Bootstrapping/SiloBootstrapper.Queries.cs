@@ -74,7 +74,7 @@ internal sealed partial class SiloBootstrapper
         {
             DateTimeOffset own = await database.ReadLatestTimeAsync(cancellationToken);
             DateTimeOffset latest = reported.Select(one => DateTimeOffset.FromUnixTimeMilliseconds(one.Answer!.TimeUs / 1000)).Append(own).Max();
-            return Found(reported.ToDictionary(one => one.Silo, one => new Guid(one.Answer!.StorageId.Span)), latest);
+            return CreateBootstrap(reported.ToDictionary(one => one.Silo, one => new Guid(one.Answer!.StorageId.Span)), latest);
         }
 
         Wait($"Waiting for server {_silos[0]} to bootstrap the cluster.");
@@ -92,7 +92,7 @@ internal sealed partial class SiloBootstrapper
         return response.Bootstrap is { StorageId.Length: 16 } reported ? reported : null;
     }
 
-    private ClusterBootstrap Found(Dictionary<string, Guid> reported, DateTimeOffset now)
+    private ClusterBootstrap CreateBootstrap(Dictionary<string, Guid> reported, DateTimeOffset now)
     {
         reported[options.SiloId] = _stored!.StorageId;
         _isBootstrapper = true;

@@ -118,6 +118,7 @@ public partial class GroupGateway
     /// </summary>
     private async Task<WatchPage?> ForwardWatchAsync(string silo, Watch watch, CancellationToken abandoned)
     {
+        // Setting AfterKey, even to an empty string, allows the remote silo to end a page within a revision.
         if (watch.Config is { HasAfterKey: false })
         {
             watch = watch.Clone();

@@ -50,7 +50,7 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
     /// replica, because a later activation responds instead. It is also false for a replica with damaged database rows,
     /// because those records are lost.
     /// </summary>
-    public bool IsLinearization => replica.Service != ServiceState.Stopped && replica.Stored.Damage is null;
+    public bool CanReportObservedWrites => replica.Service != ServiceState.Stopped && replica.Stored.Damage is null;
 
     /// <summary>The reason why <see cref="Compare"/> can never complete, or <see langword="null"/>.</summary>
     public string? ComparisonFailure => _comparison is { IsMajorityUnverified: true }
@@ -158,7 +158,7 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
         bool isOfStorage = type is MessageType.StorageQuestion or MessageType.StorageAnswer;
 
         // Ignore senders that are not members of the group or whose storage ID does not match.
-        if (!IsLinearization || admission == MessageAdmissionResult.Foreign)
+        if (!CanReportObservedWrites || admission == MessageAdmissionResult.Foreign)
             return isOfStorage;
 
         if (type == MessageType.StorageQuestion)

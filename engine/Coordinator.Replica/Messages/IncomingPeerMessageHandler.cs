@@ -26,7 +26,7 @@ internal sealed class IncomingPeerMessageHandler(
         // The sender has a new activation and is asking which of the sender's writes this peer has seen. Record the new
         // epoch before responding. From then on, this peer ignores late votes and acknowledgments from the sender's
         // earlier activations.
-        if (admission == MessageAdmissionResult.Newer && message.Type == MessageType.StorageQuestion && history.IsLinearization)
+        if (admission == MessageAdmissionResult.Newer && message.Type == MessageType.StorageQuestion && history.CanReportObservedWrites)
             RecordNewActivation(envelope);
 
         bool isTaken = history.Takes(envelope, admission, out string? verdict);

@@ -324,18 +324,18 @@ public static class FeatureLevels
             command = WithoutReportGrants(command);
 
         bool isKnown = Required(command.OperationCase) <= level;
-        bool isIdentified = level < AccessRights && command.Identity is not null;
+        bool hasLaterIdentity = level < AccessRights && command.Identity is not null;
         bool hasLaterQuotas = (level < Quotas && HasQuotas(command)) || (level < Jobs && HasQuotasOfJobs(command));
 
         // Remove even invalid newer fields, because earlier versions do not see them and would not reject the command.
         bool hasLaterField = HasLaterLockField(level, command);
         bool isLaterChange = command.ChangeJob is { } change && level < Required(change.Change);
         bool hasLaterContent = hasLaterField || hasLaterQuotas || isLaterChange;
-        if (isKnown && !isIdentified && !hasLaterContent)
+        if (isKnown && !hasLaterIdentity && !hasLaterContent)
             return command;
 
         Command known = command.Clone();
-        if (isIdentified)
+        if (hasLaterIdentity)
             known.Identity = null;
         if (!isKnown)
         {

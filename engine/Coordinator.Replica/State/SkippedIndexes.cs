@@ -49,6 +49,7 @@ internal sealed class SkippedIndexes
         long end = appliedIndex;
         for (int i = _ranges.Count - 1; i >= 0; i--)
         {
+            // Count the entries that follow the range. A range skips the indexes above After and below Before.
             entries += end - _ranges[i].Before;
             if (entries >= RememberedEntries)
                 break;

@@ -37,6 +37,7 @@ internal sealed class ScopedSettingsView(Func<MergedSettings> latest)
         else
             RememberRead(path, exists);
 
+        // Below a value that is replaced as a whole, a missing setting counts as found. This hides earlier sources.
         return exists || settings.IsWhole(SettingPath.ParentOf(path));
     }
 

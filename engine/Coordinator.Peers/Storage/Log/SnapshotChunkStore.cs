@@ -138,6 +138,8 @@ internal static class SnapshotChunkStore
             // Both sizes come from a verified row, so it is safe to allocate.
             buffer ??= Buffers.Open(key.Group, pointer.Index, decoded is null ? pointer.Bytes : SnapshotChunkCodec.MaxBytesOf(pointer.Chunks));
             read += length;
+
+            // The last row of a compressed snapshot contains only a checksum.
             if (decoded is null && read <= pointer.Bytes)
                 buffer.Append(row);
             else if (decoded is not null && chunk < pointer.Chunks - 1)

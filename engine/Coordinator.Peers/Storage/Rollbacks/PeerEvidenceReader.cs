@@ -58,16 +58,16 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
         MarkerFindings findings = reading.Marker?.Findings ?? default;
         StorageWitness? known = options.Memory!.Advance(key, reading.StorageId, reading.Known);
         long localEpoch = Math.Max(findings.FileEpoch, options.Memory.Advance(key, reading.StorageId, marker: null)?.Mark.Epoch ?? 0);
-        bool hasRows = findings.ChangeOfAllRows != StorageChange.None;
+        bool haveAllRowsChanged = findings.ChangeOfAllRows != StorageChange.None;
         bool predatesRecovery = reading.Recovery is { } recovery && recovery.StorageId != stored.StorageId && recovery.Epoch > stored.Epoch;
         return new PeerEvidence
         {
             IsShared = options.IsShared,
             IsApplication = options.Renews,
-            Change = hasRows ? findings.ChangeOfAllRows : ChangeBetween(findings.Identity, now),
+            Change = haveAllRowsChanged ? findings.ChangeOfAllRows : ChangeBetween(findings.Identity, now),
             Rollback = predatesRecovery ? RecoveryUndone : FindRollback(known, stored),
             // Rows also show that later activations never took part in the group.
-            HasCurrentMarker = localEpoch >= (hasRows ? known!.Mark.Epoch : stored.Epoch),
+            HasCurrentMarker = localEpoch >= (haveAllRowsChanged ? known!.Mark.Epoch : stored.Epoch),
         };
     }
 

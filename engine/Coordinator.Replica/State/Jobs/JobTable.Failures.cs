@@ -27,6 +27,7 @@ internal sealed partial class JobTable
     /// <summary>Notifies the instances of the jobs that the entry's new feature level has made healthy.</summary>
     public void NoteUpgrade(in EntryApplyContext context)
     {
+        // The context has the level before the upgrade. IsCleared uses the new level.
         if (context.Level >= FeatureLevels.JobFailureTracking)
             return;
 

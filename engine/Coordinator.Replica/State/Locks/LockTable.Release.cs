@@ -290,7 +290,8 @@ internal sealed partial class LockTable
 
     /// <summary>
     /// Finds the semaphore grant of the specified acquire request. If that grant is not found, returns the session's
-    /// oldest grant that matches the release request.
+    /// oldest grant that matches the release request. If the matching grants have different permit counts, returns
+    /// <see langword="null"/> and sets <paramref name="isAmbiguous"/>.
     /// </summary>
     /// <remarks>
     /// Matching grants with the same permit count are interchangeable. The fencing token alone does not identify a

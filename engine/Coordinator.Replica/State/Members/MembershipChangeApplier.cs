@@ -26,7 +26,7 @@ internal static class MembershipChangeApplier
     public static (GroupMembership? Next, StoredCommandResult Result, string? Message) Apply(
         GroupMembership membership, ChangePeers change)
     {
-        bool isSo = true;
+        bool areAllApplied = true;
         PeerId next = membership.NextPeerId;
         var peers = new List<PeerRecord>(membership.Peers);
         foreach (PeerChange one in change.Changes)
@@ -34,7 +34,7 @@ internal static class MembershipChangeApplier
             if (IsAlreadyApplied(membership, one))
                 continue;
 
-            isSo = false;
+            areAllApplied = false;
             if (Problem(membership, one, next) is { } problem)
                 return (null, StoredCommandResult.Rejected(problem.Code), problem.Message);
 
@@ -45,7 +45,7 @@ internal static class MembershipChangeApplier
             }
         }
 
-        if (isSo)
+        if (areAllApplied)
             return (null, Done, null);
         if (membership.ConfState.VotersOutgoing.Count > 0)
             return (null, StoredCommandResult.Rejected(ErrorCode.PeerChangeInProgress), null);

@@ -98,6 +98,7 @@ internal static class ConfigArchiveSnapshotSection
         if (!ends.TryGetValue(version.Key, out long previousEnd))
             return false;
 
+        // A version without a record marks discarded values, and must be the first version of its key.
         return version.Record is null || version.Start.Revision < previousEnd;
     }
 

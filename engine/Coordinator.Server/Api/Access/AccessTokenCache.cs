@@ -119,20 +119,20 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     {
         TokenLookupThrottle? sender = stranger is null ? null : _wrong.SenderAt(stranger);
         bool isCurrent = tokens.IsCurrentHere;
-        bool isOneOfMany = sender?.TryCount() == false;
+        bool isOverLimit = sender?.TryCount() == false;
 
-        bool readsLocally = isCurrent || (isOneOfMany && tokens.HasReplica);
+        bool readsLocally = isCurrent || (isOverLimit && tokens.HasReplica);
         QueryAnswer? here = readsLocally ? await RequestAsync(hash, serializable: true, CancellationToken.None) : null;
 
         QueryAnswer response;
         if (isCurrent && here is { Error: not ErrorCode.TokenNotFound })
             response = here;
-        else if (isOneOfMany && here is not { AccessTokens.Count: > 0 })
+        else if (isOverLimit && here is not { AccessTokens.Count: > 0 })
             response = await sender!.EnqueueLookupAsync(AskQuorumAsync);
         else
             response = await AskQuorumAsync();
 
-        if (!isOneOfMany && response.AccessTokens.Count > 0)
+        if (!isOverLimit && response.AccessTokens.Count > 0)
             sender?.TakeBack();
 
         return response;

@@ -172,7 +172,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         return rollout.Changes.FirstOrDefault(change => change.After is not null && IsDeclared(change.Key, change.After.ToBytes()))?.Key;
     }
 
-    public bool IsSecret(string key) => Keys.Count > 0 && IsBelowPrefix(key);
+    public bool IsSecret(string key) => Keys.Count > 0 && CountsAsSecret(key);
 
     /// <summary>Returns whether a value that has been decrypted for a reader is secret.</summary>
     public bool IsSecret(string key, ReadOnlySpan<byte> value) => IsSecret(key) || (Keys.Count > 0 && DefinesSecret(key, value));
@@ -286,7 +286,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     {
         if (HasPrefix(put.Key))
             return true;
-        if (IsBelowPrefix(put.Key) && RecordMightHaveSecrets(put))
+        if (CountsAsSecret(put.Key) && RecordMightHaveSecrets(put))
             return true;
 
         // Plaintext that looks encrypted must be encrypted too, or a read would mistake it for a corrupt secret.
@@ -317,7 +317,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     public static bool BeginsWithAny(string key, IReadOnlyList<string> some) => some.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
 
     // A settings rollout can contain secret values, so it counts as secret whenever any silo has an encryption key.
-    private bool IsBelowPrefix(string key) =>
+    private bool CountsAsSecret(string key) =>
         HasPrefix(key) || (ReleaseNames.IsRelease(key) && IsKeyInUse);
 
     /// <summary>

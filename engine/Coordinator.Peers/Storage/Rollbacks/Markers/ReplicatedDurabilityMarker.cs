@@ -58,6 +58,7 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
         if (rows.Exists(row => row.Change == StorageChange.Timeline))
             return StorageChange.Timeline;
 
+        // The other voters can verify one restored database, but not if they were restored too.
         return rows.Count > 1 ? StorageChange.Copy : StorageChange.None;
     }
 
