@@ -70,6 +70,9 @@ public sealed record JobDescription
     /// <summary>Gets <see cref="Pending"/> followed by <see cref="AlsoPending"/>.</summary>
     internal IEnumerable<PendingRunDescription> Waiting => Pending is null ? [] : AlsoPending.Prepend(Pending);
 
+    /// <summary>Gets the <see cref="Waiting"/> runs that can still start.</summary>
+    internal IEnumerable<PendingRunDescription> Startable => Waiting.Where(run => JobStatusRules.CanStart(run.IsAskedFor, IsPaused));
+
     /// <summary>Gets a value indicating whether the feature level allows waiting runs to be canceled.</summary>
     internal bool IsCancelable { get; init; }
 

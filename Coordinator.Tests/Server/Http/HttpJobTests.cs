@@ -39,14 +39,19 @@ public sealed class HttpJobTests : IAsyncLifetime
         long token = (await PostAsync("start", start)).GetProperty("token").GetInt64();
         JsonElement running = (await _silo.SendAsync("GET", Job)).Json;
         Assert.Equal(
-            $$"""{"dueAt":"2026-12-22T02:00:00+00:00","attempt":1,"token":{{token}},"instance":"host","startedAt":"2026-12-22T02:00:00+00:00","runningSeconds":0}""",
+            $$"""{"dueAt":"2026-12-22T02:00:00+00:00","attempt":1,"token":{{token}},"instance":"host","startedAt":"2026-12-22T02:00:00+00:00","""
+            + """
+            "runningSeconds":0,"retryStarts":"unlessPaused"}
+            """,
             running.GetProperty("run").GetRawText());
         (await SendAsync("start", start)).AssertProblem(ErrorCode.LockAlreadyHeld);
 
         _group.UnixMs += 5_000;
         await PostAsync("end", """ "outcome":"failed","message":"no printer","retryAfterSeconds":60 """);
         JsonElement job = Assert.Single((await _silo.SendAsync("GET", "/v1/jobs?prefix=billing/")).Json.GetProperty("jobs").EnumerateArray());
-        Assert.Equal("""{"dueAt":"2026-12-22T02:00:00+00:00","attempt":2,"failures":1,"waitSeconds":60}""", job.GetProperty("pending").GetRawText());
+        Assert.Equal(
+            """{"dueAt":"2026-12-22T02:00:00+00:00","attempt":2,"failures":1,"waitSeconds":60,"starts":"unlessPaused"}""",
+            job.GetProperty("pending").GetRawText());
         JsonElement past = Assert.Single(job.GetProperty("runs").EnumerateArray());
         Assert.Equal(
             ("failed", "no printer", "2026-12-22T02:00:05+00:00"),
@@ -85,7 +90,8 @@ public sealed class HttpJobTests : IAsyncLifetime
 
         JsonElement job = await GetAsync();
         Assert.Equal(
-            """{"dueAt":"2026-12-20T02:00:00+00:00","attempt":1,"askedFor":true,"waitSeconds":0,"rerun":true}""", job.GetProperty("pending").GetRawText());
+            """{"dueAt":"2026-12-20T02:00:00+00:00","attempt":1,"askedFor":true,"waitSeconds":0,"rerun":true,"starts":"evenIfPaused"}""",
+            job.GetProperty("pending").GetRawText());
         Assert.Equal("2026-12-21T02:00:00+00:00", Assert.Single(job.GetProperty("alsoPending").EnumerateArray()).GetProperty("dueAt").GetString());
     }
 
@@ -107,6 +113,27 @@ public sealed class HttpJobTests : IAsyncLifetime
         Assert.Equal(1, (await _silo.SendAsync("GET", "/v1/summary")).Json.GetProperty("unresolvedJobFailures").GetInt32());
         Assert.True((await PostAsync("dismiss", Due)).GetProperty("dismissed").GetBoolean());
         Assert.False((await PostAsync("dismiss", Due)).GetProperty("dismissed").GetBoolean());
+    }
+
+    [Fact]
+    public async Task A_job_is_reported_as_failed_once_its_retry_cannot_start()
+    {
+        long version = (await PostAsync("schedule", """ "schedule":"@hourly","firstDueAt":"2026-12-22T01:00:00Z" """))
+            .GetProperty("scheduleVersion").GetInt64();
+        await PostAsync("start", $""" "scheduleVersion":{version},"dueAt":"2026-12-22T01:00:00Z" """);
+        Assert.Equal("unlessPaused", (await GetAsync()).GetProperty("run").GetProperty("retryStarts").GetString());
+        await PostAsync("end", """ "outcome":"failed","retryAfterSeconds":60 """);
+        Assert.Equal(("unlessPaused", false), StatusOf(await GetAsync()));
+
+        await _silo.SendAsync("POST", $"{Job}/pause");
+        JsonElement one = (await _silo.SendAsync("GET", $"{Job}?runs=0")).Json;
+        JsonElement listed = (await _silo.SendAsync("GET", "/v1/jobs?runs=0")).Json.GetProperty("jobs")[0];
+        Assert.All([one, listed], job => Assert.Equal((("never", true), 0), (StatusOf(job), job.GetProperty("runs").GetArrayLength())));
+
+        await PostAsync("rerun", """ "dueAt":"2026-12-22T01:00:00Z" """);
+        Assert.Equal(("evenIfPaused", false), StatusOf(await GetAsync()));
+
+        static (string, bool) StatusOf(JsonElement job) => (job.GetProperty("pending").GetProperty("starts").GetString()!, job.TryGetProperty("failed", out _));
     }
 
     [Fact]

@@ -20,7 +20,7 @@ internal static class CronRunPlanner
     public static CronRunAction Next(JobInfo job, long dueUnixMs, bool stays)
     {
         PendingRun? pending = job.AlsoPending.FirstOrDefault(other => other.DueUnixMs == dueUnixMs) ?? job.Pending;
-        if (job.Paused && pending is not { AskedFor: true })
+        if (!JobStatusRules.CanStart(isRequested: pending is { AskedFor: true }, job.Paused))
             return new CronRunAction.End("The job is paused. Run \"coordctl job resume\" to resume it.");
 
         if (job.Run is { } run)

@@ -234,7 +234,7 @@ internal static class JobCommands
 
     private static string NextOf(JobDescription job)
     {
-        if (job.Pending is { } pending && (pending.IsAskedFor || !job.IsPaused))
+        if (job.Startable.FirstOrDefault() is { } pending)
         {
             string run = pending.IsAskedFor ? "requested" : $"attempt {pending.Attempt}";
             return pending.Wait > TimeSpan.Zero ? $"{run} in {CommandLineDurationFormat.Format(pending.Wait)}" : run;

@@ -9,9 +9,6 @@ internal static class WaitingRunNotice
     private const int MaxListedRuns = 5;
     private const int MaxListedJobs = 10;
 
-    /// <summary>Returns the waiting runs that can start. A pause holds back only scheduled runs.</summary>
-    public static IEnumerable<PendingRunDescription> FindStartable(JobDescription job) => job.Waiting.Where(run => run.IsAskedFor || !job.IsPaused);
-
     public static string Describe(PendingRunDescription run)
     {
         string kind = run switch
@@ -54,7 +51,7 @@ internal static class WaitingRunNotice
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(line));
             if (notices.Count > MaxListedJobs)
                 await Console.Error.WriteLineAsync($"coordctl: {notices.Count - MaxListedJobs} more jobs have such runs. Run \"coordctl jobs\" to list them.");
-            if (sharedOffer is not null && changed.Any(job => job.IsCancelable && FindStartable(job).Any()))
+            if (sharedOffer is not null && changed.Any(job => job.IsCancelable && job.Startable.Any()))
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(sharedOffer));
         }
         // The change has succeeded, and does not require the permission to observe the job.
@@ -69,12 +66,12 @@ internal static class WaitingRunNotice
     {
         if (job.Run is { IsStopRequested: false } active && selects?.Invoke(job.Name, active.ScheduledFor) != false)
         {
-            string retry = active.IsAskedFor || !job.IsPaused ? ", and can be retried if it fails" : "";
+            string retry = Contracts.JobStatusRules.CanStart(active.IsAskedFor, job.IsPaused) ? ", and can be retried if it fails" : "";
             yield return $"coordctl: the run for {HumanTimeFormat.Format(active.ScheduledFor)} continues{retry}. "
                 + $"To stop it, run \"coordctl job stop {job.Name}\".";
         }
 
-        PendingRunDescription[] runs = [.. FindStartable(job).Where(run => selects?.Invoke(job.Name, run.ScheduledFor) != false)];
+        PendingRunDescription[] runs = [.. job.Startable.Where(run => selects?.Invoke(job.Name, run.ScheduledFor) != false)];
         if (runs.Length == 0)
             yield break;
 
@@ -95,7 +92,7 @@ internal static class WaitingRunNotice
         if (!job.IsCancelable)
             return "Canceling a waiting run requires feature level 15.";
         string command = $"coordctl job cancel-waiting {job.Name}";
-        return runs.Length == FindStartable(job).Count()
+        return runs.Length == job.Startable.Count()
             ? $"To cancel the waiting runs, run \"{command}\"."
             : $"To cancel one of them, run \"{command} --due TIME\".";
     }

@@ -17,7 +17,7 @@ internal static class JobHealthEvaluator
     /// </param>
     public static string? Find(JobSchedule schedule, TimeSpan? within, JobInfo job, DateTimeOffset since, DateTimeOffset now)
     {
-        if (FindFailed(job) is { } failed)
+        if (JobStatusRules.FindFailed(job) is { } failed)
         {
             string run = $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(failed.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz}";
             return failed is { Outcome: RunOutcome.Lost, Message.Length: > 0 }
@@ -37,20 +37,6 @@ internal static class JobHealthEvaluator
     public static string DescribeOverrun(JobSchedule schedule, JobRunInfo run, TimeSpan limit) =>
         $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz} on instance {run.Instance} "
         + $"is still in progress after its {nameof(ScheduledJobOptions.TimeLimit)} of {DurationFormat.Of(limit)}.";
-
-    /// <summary>
-    /// Returns the run that failed and will not be retried. A failure before the job was last resumed is ignored,
-    /// because the operator then already knows about it.
-    /// </summary>
-    private static JobRunInfo? FindFailed(JobInfo job)
-    {
-        if (job is not { Run: null, Pending: null, FailureCleared: false, Runs: [{ Outcome: not RunOutcome.Succeeded } last, ..] })
-            return job.Unrepaired;
-
-        // The last retry of a requested run can follow a later request, which has a later due time.
-        bool isOfManualJob = job is { Schedule: JobSchedule.Manual, ResumedUnixMs: > 0 } && last.DueUnixMs > job.ResumedUnixMs;
-        return last.Rerun || isOfManualJob || last.DueUnixMs >= job.DueAfterUnixMs ? last : job.Unrepaired;
-    }
 
     private static string Describe(JobRunInfo run) => run.Outcome switch
     {

@@ -61,7 +61,7 @@ internal sealed class JobControlModel(ScheduledJobOptions options, DateTimeOffse
         if (isFirst && _attempts is [.., { Kind: RunKind.Rerun } rerun] && rerun.Start < due && due < rerun.End)
             Seen.Add("due during a rerun");
         if (IsPaused)
-            Seen.Add("started while paused");
+            Seen.Add(owed.Failures > 0 ? "retried while paused" : "started while paused");
         _attempts.Add(new Attempt(due, owed.Kind, owed.Failures, now));
     }
 
@@ -76,6 +76,7 @@ internal sealed class JobControlModel(ScheduledJobOptions options, DateTimeOffse
             _failures.Remove(run.Due);
         else if (outcome == JobRunOutcome.Failed || isStoppedByNextRun)
             _failures.Add(run.Due);
+        // "It can be retried if it fails." A pause does not prevent the retry of a requested run or a rerun.
         if (outcome == JobRunOutcome.Failed && run.Failures < options.Retries)
             _owed.Add(run.Due, (run.Kind, run.Failures + 1));
     }
@@ -91,6 +92,7 @@ internal sealed class JobControlModel(ScheduledJobOptions options, DateTimeOffse
         if (!IsPaused)
             return;
         _pauses[^1] = (_pauses[^1].From, now);
+        // "Waiting retries of scheduled runs are dropped."
         Drop("dropped by a resume", (_, kind) => kind == RunKind.Scheduled);
     }
 

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Coordinator.Client;
-using Coordinator.Control;
 using Coordinator.Hosting;
 
 namespace Coordinator.Tests.Integrations.Hosting.Jobs;
@@ -24,7 +23,7 @@ public sealed class JobControlPropertyTests
         string[] all =
         [
             "ran", "canceled", "replaced", "dropped by a resume", "started while paused", "due during a rerun", "skipped: Paused", "skipped: Overlap",
-            "skipped: Missed",
+            "skipped: Missed", "retried while paused",
         ];
         if (TestSeeds.AreAll)
             Assert.Empty(all.Except(seen));
@@ -143,7 +142,7 @@ public sealed class JobControlPropertyTests
         {
             JobDescription job = (await _jobs.GetAsync(Name))!;
             _model.Check(job, await _jobs.ListFailuresAsync().ToListAsync(), Now);
-            Assert.Equal(_model.Startable, WaitingRunNotice.FindStartable(job).Select(run => run.ScheduledFor).Order());
+            Assert.Equal(_model.Startable, job.Startable.Select(run => run.ScheduledFor).Order());
             if (_options.Schedule == "@manual" && !job.IsPaused && _model.HasLatestRunFailed is { } hasFailed)
                 Assert.Equal(hasFailed, await ProblemAsync(_instance) is not null);
             return job;

@@ -13,8 +13,6 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed class Job(long id, string name) : ExpiringItem(id)
 {
-    private const string ManualSchedule = "@manual";
-
     private string _schedule = "";
 
     public string Name { get; } = name;
@@ -28,7 +26,7 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     public ulong ScheduleHash { get; private set; }
 
     /// <summary>Whether the job runs only on request. This is the only schedule that the group recognizes.</summary>
-    public bool IsManual => Schedule == ManualSchedule;
+    public bool IsManual => Schedule == Contracts.JobStatusRules.ManualSchedule;
 
     /// <summary>The index of the entry that set the current schedule.</summary>
     public long Version { get; set; }

@@ -167,12 +167,10 @@ internal static class JobQueries
         Run = Describe(failure.Past, nowUs),
         ExceptionType = failure.ExceptionType,
         StackTrace = failure.StackTrace,
-        Retrying = job.Run?.Due.DueMs == failure.DueMs || CanStart(job, job.FindWaiting(failure.DueMs)),
+        Retrying = job.Run?.Due.DueMs == failure.DueMs
+            || (job.FindWaiting(failure.DueMs) is { } waiting && JobStatusRules.CanStart(waiting.Due.IsManual, job.IsPaused)),
         DroppedFailures = job.DroppedFailures.CountAt(nowUs),
     };
-
-    /// <summary>A scheduled attempt never starts after a pause, because resuming the job drops it.</summary>
-    private static bool CanStart(Job job, WaitingJobRun? waiting) => waiting is not null && (waiting.Due.IsManual || !job.IsPaused);
 
     private static PendingRun Describe(WaitingJobRun waiting, long nowUs) => new()
     {

@@ -291,7 +291,7 @@ internal sealed partial class JobTable
 
     private static ErrorCode FindRejection(Job job, WaitingJobRun? waiting, StartRun start, in EntryApplyContext context)
     {
-        if (job.IsPaused && waiting is not { Due.IsManual: true })
+        if (!JobStatusRules.CanStart(isRequested: waiting is { Due.IsManual: true }, job.IsPaused))
             return ErrorCode.JobPaused;
         if (start.ScheduleVersion != job.Version || job.DueAfterMs == 0)
             return ErrorCode.ScheduleReplaced;

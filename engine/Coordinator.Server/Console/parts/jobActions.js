@@ -5,7 +5,7 @@ import { pathOf, send } from '../lib/api.js';
 import { moment, plural } from '../lib/format.js';
 import { may } from '../lib/rights.js';
 import { ask, askAfter } from './dialog.js';
-import { cancelAction, cancelWaiting, startableOf, stillStarting, waitingOf } from './waitingRuns.js';
+import { cancelAction, cancelWaiting, currentRunNote, startableOf, stillStarting, waitingOf } from './waitingRuns.js';
 import { button, lacks } from './words.js';
 
 /** @param isWhole whether to also show actions that are currently unavailable, disabled and with the reason */
@@ -49,7 +49,7 @@ export function isUnregistered(job) {
 
 const PAUSE_LIMITS = 'Waiting retries of scheduled runs are dropped. A pause does not affect requested runs, reruns or their retries.';
 
-const asPaused = job => ({ ...job, paused: true });
+const asPaused = job => ({ ...job, paused: true, isPausing: true });
 
 /**
  * @param states the states that the filter requires, such as 'failed'
@@ -219,8 +219,7 @@ const pause = (job, change) =>
         'No scheduled run of ',
         named(job),
         ` starts until the job is resumed. Runs that are due during the pause are skipped. ${PAUSE_LIMITS}`,
-        job.run && ' The current run continues.',
-        job.run?.askedFor && !job.run.stopRequested && ' It can be retried if it fails. Use "Stop run" to prevent that.',
+        currentRunNote(asPaused(job)),
       ),
       stillStarting([asPaused(job)]),
     ],
@@ -239,7 +238,7 @@ const resume = (job, change) =>
       null,
       named(job),
       ' runs on its schedule again, starting with the next occurrence.',
-      waitingOf(job).some(run => !run.askedFor) && ' The waiting attempt of its last scheduled run is dropped.',
+      waitingOf(job).some(run => run.starts === 'never') && ' The waiting attempt of its last scheduled run is dropped.',
     ),
     confirm: 'Resume job',
     run: () => change('resume'),

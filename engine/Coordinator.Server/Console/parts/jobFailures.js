@@ -9,7 +9,7 @@ import { askAfter } from './dialog.js';
 import { inBatches } from './jobActions.js';
 import { outcome } from './runs.js';
 import { table } from './table.js';
-import { cancelWaiting, list, stillStarting, waitingOf } from './waitingRuns.js';
+import { cancelWaiting, canRetry, list, stillStarting, waitingOf } from './waitingRuns.js';
 import { ago, button, lacks, note, when, wrapped } from './words.js';
 
 const TABS = [
@@ -99,7 +99,11 @@ function describeAction({ verb, route, effect }, failures, jobs, refresh) {
       h('p', null, isOne && [h('b', { class: 'name' }, failures[0].name), ` was due at ${moment(failures[0].run.dueAt)}. `], effect),
       !isOne && list(countByJob(failures)),
       running.length > 0 &&
-        note('warn', `${plural(running.length, 'attempt')} in progress will continue. An attempt that fails is listed again, and can be retried.`),
+        note(
+          'warn',
+          `${plural(running.length, 'attempt')} in progress will continue. An attempt that fails is listed again`,
+          running.some(canRetry) ? ', and can be retried.' : '.',
+        ),
       stillStarting(jobs, concerns),
     ],
     confirm: `${verb} ${isOne ? 'failure' : 'failures'}`,

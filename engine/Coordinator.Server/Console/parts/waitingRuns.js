@@ -12,8 +12,13 @@ const LISTED_MAX = 5;
 
 export const waitingOf = job => (job.pending ? [job.pending, ...(job.alsoPending ?? [])] : []);
 
-/** Returns the waiting runs that can start. A pause holds back only the attempts of scheduled runs. */
-export const startableOf = job => waitingOf(job).filter(run => run.askedFor || !job.paused);
+const canStart = (starts, isPausing) => starts !== 'never' && !(isPausing && starts === 'unlessPaused');
+
+/** Returns the waiting runs that the server reports as able to start. A dialog sets `isPausing` to preview a pause. */
+export const startableOf = job => waitingOf(job).filter(run => canStart(run.starts, job.isPausing));
+
+/** Whether the job has a current run whose retry would be able to start. */
+export const canRetry = job => Boolean(job.run) && canStart(job.run.retryStarts, job.isPausing);
 
 /** Cancels the waiting run for one due time, or all waiting runs of the job. */
 export const cancelWaiting = (name, dueAt) => send('POST', `${pathOf('jobs', name)}/cancel-waiting`, { dueAt });
@@ -58,6 +63,11 @@ export function stillStarting(jobs, concerns = () => true) {
   );
 }
 
+export const currentRunNote = job => [
+  job.run && !job.run.stopRequested && ' The current run continues.',
+  canRetry(job) && ' It can be retried if it fails. Use "Stop run" to prevent that.',
+];
+
 /** @param run the only run to cancel, or undefined for all waiting runs */
 export const cancelAction = (job, run, refresh) =>
   button(run ? 'Cancel…' : 'Cancel waiting runs…', () => confirmCancel(job, run, refresh), { lacks: lacksCancel(job) });
@@ -71,7 +81,7 @@ const confirmCancel = (job, run, refresh) =>
         'p',
         null,
         'A canceled run does not start. Later scheduled runs and the list of failures are not affected.',
-        job.run && !job.run.stopRequested && ' The current run continues, and can be retried if it fails. Use "Stop run" to prevent that.',
+        currentRunNote(job),
       ),
     ],
     confirm: run ? 'Cancel run' : 'Cancel runs',
@@ -80,8 +90,8 @@ const confirmCancel = (job, run, refresh) =>
     run: () => cancelWaiting(job.name, run?.dueAt).finally(refresh),
   });
 
-function startOf(job, run) {
-  if (job.paused && !run.askedFor) return 'never, because resuming the job drops this attempt';
+function startOf(run) {
+  if (run.starts === 'never') return 'never, because resuming the job drops this attempt';
   return run.waitSeconds > 0 ? `in ${duration(run.waitSeconds)}` : 'when the job and an instance are free';
 }
 
@@ -96,7 +106,7 @@ export const waitingRuns = (job, refresh) =>
       ['Due', 'Kind', '#Attempt', 'Starts', ''],
       waitingOf(job).map(run => ({
         key: run.dueAt,
-        cells: [when(run.dueAt), kindOf(run), `${run.attempt}`, startOf(job, run), h('div', { class: 'actions' }, cancelAction(job, run, refresh))],
+        cells: [when(run.dueAt), kindOf(run), `${run.attempt}`, startOf(run), h('div', { class: 'actions' }, cancelAction(job, run, refresh))],
       })),
     ),
   );

@@ -18,7 +18,7 @@ const PAGE = 50;
 
 /** The states that are counted at the top of the page. Each name is also a filter. */
 const STATES = [
-  { name: 'failed', title: 'Failed', detail: 'or stopped in their latest run', has: job => hasFailed(job) },
+  { name: 'failed', title: 'Failed', detail: 'or stopped, with no retry left', has: job => Boolean(job.failed) },
   { name: 'running', title: 'Running', detail: 'right now', has: job => Boolean(job.run) },
   { name: 'waiting', title: 'Waiting', detail: 'for a retry, rerun or requested run', has: job => startableOf(job).length > 0 },
 ];
@@ -131,12 +131,6 @@ export function jobsView({ query, refresh }) {
 
 const isFailure = run => ['failed', 'lost'].includes(run?.outcome);
 
-/** A run that exceeds its time limit is stopped. An unrepaired run can be followed by reruns of other due times. */
-function hasFailed({ runs: [last], failureCleared, unrepaired }) {
-  const isUnsuccessful = isFailure(last) || last?.outcome === 'stopped';
-  return (isUnsuccessful && !failureCleared) || Boolean(unrepaired);
-}
-
 /** Queries every group, because the server lists the jobs of only one group in each request. */
 export async function loadJobs({ failed, running, waiting, text = '', ...query }, wanted, groups, signal) {
   const states = statesOf({ failed, running, waiting });
@@ -149,14 +143,15 @@ export async function loadJobs({ failed, running, waiting, text = '', ...query }
 const below = (...text) => h('small', { class: 'below' }, text);
 
 export function nextRun(job) {
-  const { paused, pending, nextDueAt } = job;
-  const others = job.alsoPending ? `, and ${number(job.alsoPending.length)} more waiting` : '';
+  const { paused, nextDueAt } = job;
+  const [pending, ...alsoPending] = startableOf(job);
+  const others = alsoPending.length > 0 ? `, and ${number(alsoPending.length)} more waiting` : '';
   const requested = (pending?.rerun ? `rerun of ${moment(pending.dueAt)} requested` : 'manual run requested') + others;
   const waits = pending && [
     pending.askedFor ? requested : 'retry pending',
     below(pending.waitSeconds > 0 ? `in ${duration(pending.waitSeconds)}` : 'as soon as an instance can start it'),
   ];
-  if (paused) return [h('span', { class: 'state warn' }, 'paused'), pending?.askedFor && below(requested)];
+  if (paused) return [h('span', { class: 'state warn' }, 'paused'), pending && below(requested)];
   if (isUnregistered(job)) return [h('span', { class: 'state warn' }, 'no instance'), pending?.askedFor && below(requested)];
   if (waits) return waits;
   if (!nextDueAt) return h('span', { class: 'quiet' }, job.schedule === '@manual' ? 'on request' : 'unknown');

@@ -10,8 +10,10 @@ internal sealed record JobJson(
     string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,
     decimal? LastSuccessAgoSeconds, JobRunJson? Run, JobRunJson? Pending, IEnumerable<JobRunJson> Runs, int InstanceCount, IEnumerable<string> Instances,
     bool Followed, bool Once, IEnumerable<JobRunJson>? AlsoPending, IEnumerable<SkippedRunsJson>? Skipped, long? UnresolvedFailures,
-    long? DroppedFailures, bool? FailureCleared, bool? Cancelable, bool? Unrepaired)
+    long? DroppedFailures, bool? Cancelable, bool? Failed)
 {
+    private const string Never = "never";
+
     public static readonly IReadOnlyDictionary<string, RunOutcome> Outcomes = new Dictionary<string, RunOutcome>
     {
         ["succeeded"] = RunOutcome.Succeeded,
@@ -21,31 +23,41 @@ internal sealed record JobJson(
         ["lost"] = RunOutcome.Lost,
     };
 
-    public static JobJson Of(JobInfo job) => new(
+    /// <param name="runs">The maximum number of past runs and of skipped ranges to include.</param>
+    public static JobJson Of(JobInfo job, int runs = int.MaxValue) => new(
         job.Name, job.Schedule, job.ScheduleVersion, JsonValueFormatter.Time(job.ScheduleSinceUnixMs), job.Paused,
         JsonValueFormatter.Time(job.DueAfterUnixMs), JsonValueFormatter.Time(job.NextDueUnixMs),
         LastSuccessAgoSeconds: job.LastSuccessUs >= 0 ? JsonValueFormatter.Seconds(job.LastSuccessUs) : null,
-        Run: job.Run is { } run ? Running(run) : null,
-        Pending: job.Pending is { } pending ? Waiting(pending) : null,
-        job.Runs.Select(Ended), job.InstanceCount, job.Instances, job.Followed, job.Once,
-        AlsoPending: job.AlsoPending.Count > 0 ? job.AlsoPending.Select(Waiting) : null,
-        Skipped: job.Skipped.Count > 0 ? job.Skipped.Select(SkippedRunsJson.Of) : null,
+        Run: job.Run is { } run ? Running(run, job.Paused) : null,
+        Pending: job.Pending is { } pending ? Waiting(pending, job.Paused) : null,
+        job.Runs.Take(runs).Select(Ended), job.InstanceCount, job.Instances, job.Followed, job.Once,
+        AlsoPending: job.AlsoPending.Count > 0 ? job.AlsoPending.Select(other => Waiting(other, job.Paused)) : null,
+        Skipped: job.Skipped.Count > 0 && runs > 0 ? job.Skipped.Take(runs).Select(SkippedRunsJson.Of) : null,
         JsonValueFormatter.OmitZero(job.UnresolvedFailures), JsonValueFormatter.OmitZero(job.DroppedFailures),
-        FailureCleared: job.FailureCleared ? true : null,
         Cancelable: job.Cancelable ? true : null,
-        Unrepaired: job.Unrepaired is null ? null : true);
+        Failed: JobStatusRules.FindFailed(job) is null ? null : true);
 
-    private static JobRunJson Running(JobRunInfo run) => Started(run) with
+    private static JobRunJson Running(JobRunInfo run, bool isJobPaused) => Started(run) with
     {
         RunningSeconds = JsonValueFormatter.Seconds(run.StartedAgoUs),
         StopRequested = run.StopRequested ? true : null,
+        RetryStarts = run.StopRequested ? Never : StartsOf(run.AskedFor, isJobPaused),
     };
 
-    private static JobRunJson Waiting(PendingRun pending) => Attempt(pending.DueUnixMs, pending.Attempt, pending.Failures, pending.AskedFor) with
+    private static JobRunJson Waiting(PendingRun run, bool isJobPaused) => Attempt(run.DueUnixMs, run.Attempt, run.Failures, run.AskedFor) with
     {
-        WaitSeconds = JsonValueFormatter.Seconds(pending.WaitUs),
-        Rerun = pending.Rerun ? true : null,
+        WaitSeconds = JsonValueFormatter.Seconds(run.WaitUs),
+        Rerun = run.Rerun ? true : null,
+        Starts = StartsOf(run.AskedFor, isJobPaused),
     };
+
+    private static string StartsOf(bool isRequested, bool isJobPaused)
+    {
+        if (!JobStatusRules.CanStart(isRequested, isJobPaused))
+            return Never;
+
+        return JobStatusRules.CanStart(isRequested, isJobPaused: true) ? "evenIfPaused" : "unlessPaused";
+    }
 
     public static JobRunJson Ended(JobRunInfo past) => Started(past) with
     {
@@ -73,7 +85,7 @@ internal sealed record JobRunJson(
     DateTimeOffset? DueAt, int Attempt, long? Failures, bool? AskedFor, decimal? WaitSeconds = null,
     long? Token = null, string? Instance = null, DateTimeOffset? StartedAt = null, decimal? RunningSeconds = null,
     DateTimeOffset? EndedAt = null, decimal? TookSeconds = null, string? Outcome = null, string? Message = null, bool? Rerun = null,
-    bool? StopRequested = null);
+    bool? StopRequested = null, string? Starts = null, string? RetryStarts = null);
 
 /// <summary>An unsuccessful run that no later attempt has repaired and no user has dismissed.</summary>
 internal sealed record JobFailureJson(long Number, string Name, JobRunJson Run, string? ExceptionType, string? StackTrace, bool Retrying, long? DroppedFailures)

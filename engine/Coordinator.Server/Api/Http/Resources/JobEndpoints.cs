@@ -13,6 +13,9 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
 
     private const string One = $"{Path}/{HttpRoute.NameParameter}";
 
+    /// <summary><see cref="JobJson.Failed"/> depends on the latest run, even if the caller requests no runs.</summary>
+    private const int MinQueriedRuns = 1;
+
     public IReadOnlyList<HttpRoute> Routes =>
     [
         new("GET", Path, JobOpenApiOperations.List, (context, target, _) => ListAsync(context, target)),
@@ -67,9 +70,10 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
     private async Task GetAsync(HttpContext context, RequestTarget target, string name)
     {
         RequestFields fields = QueryStringParser.Read(target.Query);
-        Query query = new() { ListJobs = new ListJobs { Name = name, Runs = RunsOf(fields, byDefault: int.MaxValue) } };
+        int runs = RunsOf(fields, byDefault: int.MaxValue);
+        Query query = new() { ListJobs = new ListJobs { Name = name, Runs = Math.Max(runs, MinQueriedRuns) } };
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields) is { } response)
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.JobJson, JobJson.Of(response.Jobs[0]));
+            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.JobJson, JobJson.Of(response.Jobs[0], runs));
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -81,10 +85,14 @@ internal sealed class JobEndpoints(ValidatingGateway gateway, HttpInterfaceOptio
             AfterName = fields.Text("after", ResourceName.PrefixProblem, ErrorCode.InvalidName),
             Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
             Abandoned = fields.Flag("abandoned") ?? false,
-            Runs = RunsOf(fields, byDefault: 1),
         };
+        int runs = RunsOf(fields, byDefault: 1);
+        list.Runs = Math.Max(runs, MinQueriedRuns);
         if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListJobs = list }, fields) is { } response)
-            await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.JobPageJson, new(response.Jobs.Select(JobJson.Of), response.More));
+        {
+            await HttpResponseWriter.WriteAsync(
+                context, ResponseJsonContext.Default.JobPageJson, new(response.Jobs.Select(job => JobJson.Of(job, runs)), response.More));
+        }
     }
 
     private async Task ListFailuresAsync(HttpContext context, RequestTarget target)
