@@ -50,8 +50,8 @@ public partial class CoordinatorJobs
 
     /// <summary>Pauses a job, so that no scheduled run starts until <see cref="ResumeAsync"/> is called.</summary>
     /// <remarks>
-    /// A run in progress continues. Requested runs, reruns and their retries still start, unless you also call
-    /// <see cref="CancelWaitingRunsAsync(string, CancellationToken)"/>.
+    /// Waiting retries of scheduled runs are dropped. A run in progress continues. Requested runs, reruns and their
+    /// retries still start, unless you also call <see cref="CancelWaitingRunsAsync(string, CancellationToken)"/>.
     /// </remarks>
     /// <param name="name">The name of the job.</param>
     /// <param name="cancellationToken">

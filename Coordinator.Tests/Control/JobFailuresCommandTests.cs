@@ -67,6 +67,31 @@ public sealed class JobFailuresCommandTests
         Assert.Equal(cancels, jobs.Info()!.Pending is null);
     }
 
+    [Theory]
+    [InlineData(FeatureLevels.JobCancellation)]
+    [InlineData(FeatureLevels.JobCancellation - 1)]
+    public async Task A_pause_reports_the_retry_that_it_drops_and_a_rerun_of_the_failure_still_starts(int level)
+    {
+        await using StateMachineGateway group = new(state: CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: level));
+        group.UnixMs = Night.AddHours(1).ToUnixTimeMilliseconds();
+        JobGroup jobs = new(group.Log);
+        long session = jobs.Follow(), due = Night.ToUnixTimeMilliseconds();
+        jobs.Run(session, due);
+        jobs.End(session, RunOutcome.Failed, retryAfter: 0);
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
+
+        string notice = (await RunAsync(silo, "pause", JobGroup.Job)).Error;
+
+        string attempt = $"attempt 2 for {HumanTimeFormat.Format(Night)}";
+        Assert.Equal($"coordctl: {attempt} of nightly will not start, because a pause drops the waiting retries of scheduled runs.", notice.TrimEnd());
+        Assert.Contains($"{attempt} (scheduled run, dropped by the pause)", (await RunAsync(silo, "show", JobGroup.Job)).Output, StringComparison.Ordinal);
+        Assert.Equal(ErrorCode.JobPaused, jobs.Copy().Start(session, due).Result.Error);
+
+        await RunAsync(silo, "failures", "--rerun");
+        Assert.Equal(ErrorCode.Ok, jobs.Copy().Start(session, due).Result.Error);
+    }
+
     [Fact]
     public async Task A_pause_of_all_partitions_offers_the_command_that_cancels_their_waiting_runs()
     {

@@ -45,7 +45,8 @@ internal static class JobCommands
         JobFailuresCommand.Build(),
         Stop(),
         JobCancelWaitingCommand.Build(Name, Partitions),
-        Change("pause", "Stops starting scheduled runs until the job is resumed. A run in progress continues, and requested runs and reruns still start.",
+        Change("pause", "Stops starting scheduled runs until the job is resumed. Waiting retries of scheduled runs are dropped. "
+            + "A run in progress continues, and requested runs and reruns still start.",
             _ => true, (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled), reportsWaitingRuns: true),
         Change("resume", "Resumes the job's schedule. Runs that were due during the pause are skipped.",
             _ => true, (jobs, name, cancelled) => jobs.ResumeAsync(name, cancelled)),
@@ -191,7 +192,7 @@ internal static class JobCommands
         Console.WriteLine(CommandOutputWriter.Printable($"{job.Name} ({job.Schedule})"));
         Console.WriteLine(CommandOutputWriter.Printable($"  next run: {NextOf(job)}"));
         foreach (PendingRunDescription pending in job.Waiting)
-            Console.WriteLine($"  waiting: {WaitingRunNotice.Describe(pending)}");
+            Console.WriteLine($"  waiting: {WaitingRunNotice.Describe(job, pending)}");
         if (job.Run is { } run)
         {
             Console.WriteLine(CommandOutputWriter.Printable($"  running on {run.Instance} for {CommandLineDurationFormat.Format(run.Duration)}, "

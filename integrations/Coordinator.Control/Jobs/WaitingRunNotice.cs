@@ -3,13 +3,13 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Control;
 
-/// <summary>Reports the runs that still start after a pause, a stop or a dismissal, and how to cancel them.</summary>
+/// <summary>Reports which runs still start after a pause, a stop or a dismissal, and how to cancel them.</summary>
 internal static class WaitingRunNotice
 {
     private const int MaxListedRuns = 5;
     private const int MaxListedJobs = 10;
 
-    public static string Describe(PendingRunDescription run)
+    public static string Describe(JobDescription job, PendingRunDescription run)
     {
         string kind = run switch
         {
@@ -18,7 +18,7 @@ internal static class WaitingRunNotice
             _ => "scheduled run",
         };
         string wait = run.Wait > TimeSpan.Zero ? $", in {CommandLineDurationFormat.Format(run.Wait)}" : "";
-        return $"attempt {run.Attempt} for {HumanTimeFormat.Format(run.ScheduledFor)} ({kind}{wait})";
+        return $"{AttemptOf(run)} ({kind}{(job.Startable.Contains(run) ? wait : ", dropped by the pause")})";
     }
 
     /// <summary>Writes the notice for a job that a command has just changed.</summary>
@@ -71,7 +71,11 @@ internal static class WaitingRunNotice
                 + $"To stop it, run \"coordctl job stop {job.Name}\".";
         }
 
-        PendingRunDescription[] runs = [.. job.Startable.Where(run => selects?.Invoke(job.Name, run.ScheduledFor) != false)];
+        PendingRunDescription[] selected = [.. job.Waiting.Where(run => selects?.Invoke(job.Name, run.ScheduledFor) != false)];
+        foreach (PendingRunDescription dropped in selected.Except(job.Startable))
+            yield return $"coordctl: {AttemptOf(dropped)} of {job.Name} will not start, because a pause drops the waiting retries of scheduled runs.";
+
+        PendingRunDescription[] runs = [.. selected.Intersect(job.Startable)];
         if (runs.Length == 0)
             yield break;
 
@@ -79,13 +83,15 @@ internal static class WaitingRunNotice
         foreach (PendingRunDescription run in runs.Take(MaxListedRuns))
         {
             bool isReplaceable = !run.IsRerun && !job.IsPaused && job.Schedule != JobSchedule.Manual;
-            yield return $"  {Describe(run)}{(isReplaceable ? ", unless the next scheduled run replaces it" : "")}";
+            yield return $"  {Describe(job, run)}{(isReplaceable ? ", unless the next scheduled run replaces it" : "")}";
         }
         if (runs.Length > MaxListedRuns)
             yield return $"  and {runs.Length - MaxListedRuns} more";
         if (offers || !job.IsCancelable)
             yield return $"  {OfferOf(job, runs)}";
     }
+
+    private static string AttemptOf(PendingRunDescription run) => $"attempt {run.Attempt} for {HumanTimeFormat.Format(run.ScheduledFor)}";
 
     private static string OfferOf(JobDescription job, PendingRunDescription[] runs)
     {
