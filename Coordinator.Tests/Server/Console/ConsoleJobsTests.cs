@@ -18,6 +18,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     private const string Billing = "billing/nightly";
 
     private static readonly long Hour = 3600 * StateGroup.Second;
+    private static readonly Identity Operator = new() { Name = "operator", Operator = true };
 
     private StateMachineGateway _group = new();
     private HttpTestSilo _silo = null!;
@@ -92,6 +93,23 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs?failed=true"));
 
         await Expect(page.Locator("tbody tr a.name")).ToHaveTextAsync([JobGroup.Job, "stopped"]);
+    }
+
+    [ChromiumFact]
+    public async Task A_resumed_job_no_longer_counts_as_failed()
+    {
+        foreach (string name in (string[])["failed", "resumed"])
+        {
+            Schedule(name, "@daily", TimeSpan.FromHours(5));
+            Run(name, hoursAgo: 6, RunOutcome.Failed);
+        }
+        _jobs.NowMs = _now.ToUnixTimeMilliseconds();
+        _jobs.Change(JobChange.Pause, "resumed");
+        _jobs.Change(JobChange.Resume, "resumed");
+
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs?failed=true"));
+
+        await Expect(page.Locator("tbody tr a.name")).ToHaveTextAsync(["failed"]);
     }
 
     [ChromiumFact]
@@ -250,6 +268,111 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
             Enumerable.Range(0, 29).Select(i => job.Pending.DueUnixMs + (i * 120_000)), job.AlsoPending.Prepend(job.Pending).Select(run => run.DueUnixMs)));
     }
 
+    [ChromiumFact]
+    public async Task Rerunning_all_failures_again_reports_that_their_reruns_are_waiting()
+    {
+        FailOften("billing/a", times: 30, hoursAgo: 9);
+        FailOften("stock/b", times: 30, hoursAgo: 9);
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/failures"));
+        await DoAsync(page, "Rerun all…", "Rerun failures");
+
+        await Button(page, "Rerun all…").ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("A retry or rerun is already waiting or in progress.");
+    }
+
+    [ChromiumFact]
+    public async Task Rerunning_all_failures_changes_nothing_if_a_job_beyond_the_first_page_is_not_permitted()
+    {
+        await EnableAccessAsync("""
+            "roles":[{"name":"worker","grants":[{"permissions":["observe"],"prefix":""},{"permissions":["hold"],"prefix":"billing/"}]}],
+            "bindings":[{"role":"worker","identities":["will"]}]
+            """);
+        FailOften("stock/count", times: 1, hoursAgo: 20);
+        FailOften(Billing, times: 50, hoursAgo: 9);
+        IPage page = await OpenAsAsync("will", "#/failures");
+
+        await Button(page, "Rerun all…").ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("Nothing was changed. This requires the \"hold\" permission for stock/count.");
+    }
+
+    [ChromiumFact]
+    public async Task Rerunning_more_failures_than_can_wait_names_the_job_whose_queue_is_full()
+    {
+        FailOften(JobGroup.Job, times: 50, hoursAgo: 9);
+        _jobs.NowMs = _group.UnixMs;
+        _jobs.RunExtra();
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/nightly"));
+
+        await Button(page, "Rerun all…").ClickAsync();
+        await Button(page, "Rerun failures").ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("49 of 50 failures. Too many requested runs of nightly are waiting.");
+    }
+
+    [ChromiumFact]
+    public async Task A_dialog_that_lists_a_long_job_name_fits_a_phone()
+    {
+        FailOften($"billing/{new string('n', 80)}", times: 2, hoursAgo: 9);
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/failures"));
+        await page.SetViewportSizeAsync(360, 740);
+
+        await Button(page, "Rerun all…").ClickAsync();
+
+        Assert.False(await page.GetByRole(AriaRole.Dialog).EvaluateAsync<bool>("dialog => dialog.scrollWidth > dialog.clientWidth"));
+    }
+
+    [ChromiumFact]
+    public async Task A_pause_drops_the_waiting_retry_of_a_scheduled_run()
+    {
+        Schedule(JobGroup.Job, "@daily", TimeSpan.FromHours(5));
+        Start(JobGroup.Job, hoursAgo: 1);
+        _jobs.End(_instance, RunOutcome.Failed, retryAfter: 0);
+        long due = _jobs.Info()!.Pending.DueUnixMs;
+        _group.UnixMs = _jobs.NowMs = _now.ToUnixTimeMilliseconds();
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/nightly"));
+
+        string text = await DoAsync(page, "Pause…", "Pause job");
+
+        Assert.Contains("Waiting retries of scheduled runs are dropped.", text, StringComparison.Ordinal);
+        Assert.DoesNotContain("will still start", text, StringComparison.Ordinal);
+        await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Waiting runs" })).ToContainTextAsync("never");
+        await Expect(Button(page, "Resume…")).ToBeVisibleAsync();
+        Assert.Equal(ErrorCode.JobPaused, _jobs.Copy().Start(_instance, due).Result.Error);
+        Assert.Contains("is dropped", await DoAsync(page, "Resume…", "Resume job"), StringComparison.Ordinal);
+        Assert.Equal(ErrorCode.RunAlreadyStarted, _jobs.Copy().Start(_instance, due).Result.Error);
+    }
+
+    [ChromiumTheory]
+    [InlineData(true, false, true)]
+    [InlineData(true, true, false)]
+    [InlineData(false, false, false)]
+    public async Task The_dialogs_announce_a_retry_of_the_current_run_only_if_it_can_start_during_the_pause(bool isRerun, bool isStopped, bool isRetried)
+    {
+        Schedule(JobGroup.Job, "@daily", TimeSpan.FromHours(5));
+        long due = _now.AddHours(-1).ToUnixTimeMilliseconds();
+        _group.UnixMs = _jobs.NowMs = _now.ToUnixTimeMilliseconds();
+        _jobs.Fail(_instance, due - 1);
+        if (isRerun)
+            _jobs.Rerun(due);
+        Start(JobGroup.Job, hoursAgo: 1);
+        _jobs.Rerun(due - 1);
+        if (isStopped)
+            _jobs.Stop();
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/nightly"));
+
+        string pause = await DoAsync(page, "Pause…", "Pause job");
+        await Expect(Button(page, "Resume…")).ToBeVisibleAsync();
+        string cancel = await DoAsync(page, "Cancel waiting runs…", "Cancel runs");
+        await page.CloseAsync();
+
+        Assert.All([pause, cancel], text => Assert.Equal(isRetried, text.Contains("can be retried if it fails", StringComparison.Ordinal)));
+        JobGroup after = _jobs.Copy();
+        after.End(_instance, RunOutcome.Failed, retryAfter: 0);
+        Assert.Equal(isRetried, after.Start(_instance, due).Result.Error == ErrorCode.Ok);
+    }
+
     [ChromiumTheory]
     [InlineData("Pause…", "Pause job", 2, 0)]
     [InlineData("Stop run…", "Stop run", 2, 0)]
@@ -400,20 +523,16 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     [ChromiumFact]
     public async Task Job_actions_are_enabled_only_for_users_with_the_required_permission()
     {
-        await SendAsOperatorAsync("PUT", "/v1/access", """
-            {"roles":[{"name":"viewer","grants":[{"permissions":["observe"],"prefix":"billing/"}]},{"name":"worker","grants":[{"permissions":["hold"],"prefix":"billing/"}]}],
-            "bindings":[{"role":"viewer","identities":["vera","will"]},{"role":"worker","identities":["will"]}],"enabled":true}
+        await EnableAccessAsync("""
+            "roles":[{"name":"viewer","grants":[{"permissions":["observe"],"prefix":"billing/"}]},
+            {"name":"worker","grants":[{"permissions":["hold"],"prefix":"billing/"}]}],
+            "bindings":[{"role":"viewer","identities":["vera","will"]},{"role":"worker","identities":["will"]}]
             """);
-        _instance = (await _group.ExecuteAsync(
-            new Command { CreateSession = new CreateSession { TtlUs = Hour }, Identity = new Identity { Name = "operator", Operator = true } }, default))
-                .Result.SessionId;
         Schedule(Billing, "@daily", TimeSpan.FromHours(5));
         Schedule("stock/count", "@daily", TimeSpan.FromHours(5));
         foreach ((string who, bool mayRun) in new[] { ("vera", false), ("will", true) })
         {
-            string token = (await SendAsOperatorAsync("POST", "/v1/access/tokens", $$"""{"identity":"{{who}}"}""")).Json.GetProperty("token").GetString()!;
-            IPage page = await chromium.OpenAsync(_silo.Address);
-            await page.EvaluateAsync("token => { sessionStorage.setItem('coordinator.token', token); location.hash = '#/jobs'; location.reload(); }", token);
+            IPage page = await OpenAsAsync(who, "#/jobs");
             await Expect(page.GetByRole(AriaRole.Table)).ToContainTextAsync(Billing);
             await Expect(page.GetByRole(AriaRole.Table)).Not.ToContainTextAsync("stock/count");
             await Expect(Button(page, "Pause…")).ToBeDisabledAsync();
@@ -425,11 +544,46 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
 
     private static ILocator Button(ILocator within, string name) => within.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });
 
-    private static async Task DoAsync(IPage page, string button, string confirm)
+    /// <summary>Opens and confirms a dialog, and returns its text.</summary>
+    private static async Task<string> DoAsync(IPage page, string button, string confirm)
     {
         await Button(page, button).ClickAsync();
+        string text = await page.GetByRole(AriaRole.Dialog).InnerTextAsync();
         await Button(page, confirm).ClickAsync();
         await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
+        return text;
+    }
+
+    private async Task EnableAccessAsync(string policyFields)
+    {
+        await SendAsOperatorAsync("PUT", "/v1/access", $$"""{{{policyFields}},"enabled":true}""");
+        _instance = (await _group.ExecuteAsync(new Command { CreateSession = new CreateSession { TtlUs = Hour }, Identity = Operator }, default))
+            .Result.SessionId;
+    }
+
+    private async Task<IPage> OpenAsAsync(string identity, string hash)
+    {
+        string token = (await SendAsOperatorAsync("POST", "/v1/access/tokens", $$"""{"identity":"{{identity}}"}""")).Json.GetProperty("token").GetString()!;
+        IPage page = await chromium.OpenAsync(_silo.Address);
+        await page.EvaluateAsync(
+            "([token, hash]) => { sessionStorage.setItem('coordinator.token', token); location.hash = hash; location.reload(); }", new[] { token, hash });
+        return page;
+    }
+
+    /// <summary>Registers a job whose runs failed once a minute.</summary>
+    private void FailOften(string job, int times, int hoursAgo)
+    {
+        Schedule(job, "1m", TimeSpan.FromMinutes(1));
+        _group.UnixMs = _now.ToUnixTimeMilliseconds();
+        long version = _group.Log.State.Jobs.Find(job)!.Version;
+        for (int i = 0; i < times; i++)
+        {
+            AcquireLock claim = JobGroup.Claim(_now.AddHours(-hoursAgo).AddMinutes(i).ToUnixTimeMilliseconds(), version, job: job);
+            claim.Run.AsOfUnixMs = claim.Run.DueUnixMs;
+            ReleaseLock release = new() { Name = job, Result = new RunResult { Outcome = RunOutcome.Failed } };
+            Assert.Equal(ErrorCode.Ok, _group.Log.Apply(new Command { SessionId = _instance, Identity = Operator, AcquireLock = claim }).Result.Error);
+            Assert.Equal(ErrorCode.Ok, _group.Log.Apply(new Command { SessionId = _instance, Identity = Operator, ReleaseLock = release }).Result.Error);
+        }
     }
 
     /// <summary>Opens a running job that has a rerun of its only failure and a rerun of another time waiting.</summary>
@@ -450,7 +604,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         ApplyResult put = _group.Log.Apply(new Command
         {
             SessionId = _instance,
-            Identity = new Identity { Name = "operator", Operator = true },
+            Identity = Operator,
             PutJob = new PutJob { Name = job, Schedule = schedule, NextDueUnixMs = (_now + next)?.ToUnixTimeMilliseconds() ?? 0, AsOfUnixMs = 1 },
         });
         Assert.Equal(ErrorCode.Ok, put.Result.Error);

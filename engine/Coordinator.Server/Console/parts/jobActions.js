@@ -107,6 +107,13 @@ export async function inBatches(items, noun, change) {
   }
 }
 
+/** Reruns or dismisses one due time. The server's message for a full queue describes the waiters of a lock. */
+export const changeRun = (name, route, dueAt) =>
+  send('POST', `${pathOf('jobs', name)}/${route}`, { dueAt }).catch(error => {
+    if (error.code !== 'TooManyWaiters') throw error;
+    throw new Error(`Too many requested runs of ${name} are waiting. Rerun the remaining due times after some of those runs have started.`);
+  });
+
 /** The button that runs the job again for the due time of a past run. */
 export function rerunAction(job, run, refresh) {
   const busy = job.run?.dueAt === run.dueAt ? 'This run is in progress.' : null;
@@ -149,7 +156,7 @@ const rerun = (job, run, refresh) =>
       job.paused && ' The job stays paused.',
     ),
     confirm: 'Rerun job',
-    run: () => send('POST', `${pathOf('jobs', job.name)}/rerun`, { dueAt: run.dueAt }).finally(refresh),
+    run: () => changeRun(job.name, 'rerun', run.dueAt).finally(refresh),
   });
 
 function runSkipped(job, { firstDueAt, lastDueAt, count }, refresh) {
@@ -175,7 +182,7 @@ function runSkipped(job, { firstDueAt, lastDueAt, count }, refresh) {
       },
     ],
     confirm: 'Run job',
-    run: ({ dueAt }) => send('POST', `${pathOf('jobs', job.name)}/rerun`, { dueAt }).finally(refresh),
+    run: ({ dueAt }) => changeRun(job.name, 'rerun', dueAt).finally(refresh),
   });
 }
 

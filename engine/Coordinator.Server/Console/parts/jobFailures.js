@@ -1,16 +1,16 @@
 // Shows the unresolved failures of jobs with their stack traces, and reruns or dismisses them.
 
-import { find, pathOf, send } from '../lib/api.js';
+import { find, pathOf } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { moment, plural } from '../lib/format.js';
 import { may } from '../lib/rights.js';
 import { link } from '../lib/router.js';
 import { askAfter } from './dialog.js';
-import { inBatches } from './jobActions.js';
+import { changeRun, inBatches } from './jobActions.js';
 import { outcome } from './runs.js';
 import { table } from './table.js';
 import { cancelWaiting, canRetry, list, stillStarting, waitingOf } from './waitingRuns.js';
-import { ago, button, lacks, note, when, wrapped } from './words.js';
+import { ago, button, note, when, wrapped } from './words.js';
 
 const TABS = [
   ['jobs', 'Schedules'],
@@ -32,6 +32,7 @@ const ACTIONS = [
     route: 'rerun',
     permission: 'hold',
     applies: failure => !failure.retrying,
+    ifNone: 'A retry or rerun is already waiting or in progress.',
     effect:
       'The job runs again for the same due time, even if it is paused. Its reruns start one at a time, and a scheduled run that becomes due ' +
       'starts before the next rerun. A successful rerun resolves the failure.',
@@ -41,9 +42,15 @@ const ACTIONS = [
     route: 'dismiss',
     permission: 'force',
     applies: () => true,
+    ifNone: 'There are no unresolved failures.',
     effect: 'The failure and its stack trace are removed from the list. A dismissal does not start or cancel a run.',
   },
 ];
+
+function lacksPermission({ permission }, failures) {
+  const denied = failures.find(({ name }) => !may(permission, 'lock', name));
+  return denied && `This requires the "${permission}" permission for ${denied.name}.`;
+}
 
 /**
  * The buttons that rerun or dismiss failures.
@@ -56,9 +63,7 @@ export const failureActions = (shown, refresh, { suffix = '', loadAll } = {}) =>
     { class: 'actions' },
     ACTIONS.map(action =>
       button(`${action.verb}${suffix}…`, () => confirmAction(action, loadAll || (async () => shown), refresh), {
-        lacks:
-          lacks(shown.every(({ name }) => may(action.permission, 'lock', name)), action.permission) ??
-          (loadAll || shown.some(action.applies) ? null : 'A retry or rerun is already waiting or in progress.'),
+        lacks: lacksPermission(action, shown) ?? (loadAll || shown.some(action.applies) ? null : action.ifNone),
       }),
     ),
   );
@@ -68,6 +73,9 @@ const confirmAction = (action, load, refresh) =>
     async () => {
       // Reruns start in the order of their requests, so the earliest due time goes first.
       const failures = (await load()).filter(action.applies).sort((a, b) => new Date(a.run.dueAt) - new Date(b.run.dueAt));
+      // The button has checked only the failures on the page.
+      const obstacle = failures.length === 0 ? action.ifNone : lacksPermission(action, failures);
+      if (obstacle) throw new Error(obstacle);
       return { failures, jobs: await loadRetryingJobs(failures) };
     },
     ({ failures, jobs }) => describeAction(action, failures, jobs, refresh),
@@ -111,7 +119,7 @@ function describeAction({ verb, route, effect }, failures, jobs, refresh) {
     async run(fields) {
       try {
         if (fields.cancelWaiting) await inBatches(waiting, 'waiting run', ({ name, run }) => cancelWaiting(name, run.dueAt));
-        await inBatches(failures, 'failure', ({ name, run }) => send('POST', `${pathOf('jobs', name)}/${route}`, { dueAt: run.dueAt }));
+        await inBatches(failures, 'failure', ({ name, run }) => changeRun(name, route, run.dueAt));
       } finally {
         refresh();
       }
