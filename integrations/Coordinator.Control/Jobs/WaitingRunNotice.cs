@@ -3,16 +3,13 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Control;
 
-/// <summary>Reports the runs that still start after a pause, a stop or a dismissal, and how to cancel them.</summary>
+/// <summary>Reports which runs still start after a pause, a stop or a dismissal, and how to cancel them.</summary>
 internal static class WaitingRunNotice
 {
     private const int MaxListedRuns = 5;
     private const int MaxListedJobs = 10;
 
-    /// <summary>Returns the waiting runs that can start. A pause holds back only scheduled runs.</summary>
-    public static IEnumerable<PendingRunDescription> FindStartable(JobDescription job) => job.Waiting.Where(run => run.IsAskedFor || !job.IsPaused);
-
-    public static string Describe(PendingRunDescription run)
+    public static string Describe(JobDescription job, PendingRunDescription run)
     {
         string kind = run switch
         {
@@ -21,7 +18,7 @@ internal static class WaitingRunNotice
             _ => "scheduled run",
         };
         string wait = run.Wait > TimeSpan.Zero ? $", in {CommandLineDurationFormat.Format(run.Wait)}" : "";
-        return $"attempt {run.Attempt} for {HumanTimeFormat.Format(run.ScheduledFor)} ({kind}{wait})";
+        return $"{AttemptOf(run)} ({kind}{(job.Startable.Contains(run) ? wait : ", dropped by the pause")})";
     }
 
     /// <summary>Writes the notice for a job that a command has just changed.</summary>
@@ -54,7 +51,7 @@ internal static class WaitingRunNotice
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(line));
             if (notices.Count > MaxListedJobs)
                 await Console.Error.WriteLineAsync($"coordctl: {notices.Count - MaxListedJobs} more jobs have such runs. Run \"coordctl jobs\" to list them.");
-            if (sharedOffer is not null && changed.Any(job => job.IsCancelable && FindStartable(job).Any()))
+            if (sharedOffer is not null && changed.Any(job => job.IsCancelable && job.Startable.Any()))
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(sharedOffer));
         }
         // The change has succeeded, and does not require the permission to observe the job.
@@ -69,12 +66,16 @@ internal static class WaitingRunNotice
     {
         if (job.Run is { IsStopRequested: false } active && selects?.Invoke(job.Name, active.ScheduledFor) != false)
         {
-            string retry = active.IsAskedFor || !job.IsPaused ? ", and can be retried if it fails" : "";
+            string retry = Contracts.JobStatusRules.CanStart(active.IsAskedFor, job.IsPaused) ? ", and can be retried if it fails" : "";
             yield return $"coordctl: the run for {HumanTimeFormat.Format(active.ScheduledFor)} continues{retry}. "
                 + $"To stop it, run \"coordctl job stop {job.Name}\".";
         }
 
-        PendingRunDescription[] runs = [.. FindStartable(job).Where(run => selects?.Invoke(job.Name, run.ScheduledFor) != false)];
+        PendingRunDescription[] selected = [.. job.Waiting.Where(run => selects?.Invoke(job.Name, run.ScheduledFor) != false)];
+        foreach (PendingRunDescription dropped in selected.Except(job.Startable))
+            yield return $"coordctl: {AttemptOf(dropped)} of {job.Name} will not start, because a pause drops the waiting retries of scheduled runs.";
+
+        PendingRunDescription[] runs = [.. selected.Intersect(job.Startable)];
         if (runs.Length == 0)
             yield break;
 
@@ -82,7 +83,7 @@ internal static class WaitingRunNotice
         foreach (PendingRunDescription run in runs.Take(MaxListedRuns))
         {
             bool isReplaceable = !run.IsRerun && !job.IsPaused && job.Schedule != JobSchedule.Manual;
-            yield return $"  {Describe(run)}{(isReplaceable ? ", unless the next scheduled run replaces it" : "")}";
+            yield return $"  {Describe(job, run)}{(isReplaceable ? ", unless the next scheduled run replaces it" : "")}";
         }
         if (runs.Length > MaxListedRuns)
             yield return $"  and {runs.Length - MaxListedRuns} more";
@@ -90,12 +91,14 @@ internal static class WaitingRunNotice
             yield return $"  {OfferOf(job, runs)}";
     }
 
+    private static string AttemptOf(PendingRunDescription run) => $"attempt {run.Attempt} for {HumanTimeFormat.Format(run.ScheduledFor)}";
+
     private static string OfferOf(JobDescription job, PendingRunDescription[] runs)
     {
         if (!job.IsCancelable)
             return "Canceling a waiting run requires feature level 15.";
         string command = $"coordctl job cancel-waiting {job.Name}";
-        return runs.Length == FindStartable(job).Count()
+        return runs.Length == job.Startable.Count()
             ? $"To cancel the waiting runs, run \"{command}\"."
             : $"To cancel one of them, run \"{command} --due TIME\".";
     }

@@ -5,7 +5,7 @@ import { pathOf, send } from '../lib/api.js';
 import { moment, plural } from '../lib/format.js';
 import { may } from '../lib/rights.js';
 import { ask, askAfter } from './dialog.js';
-import { cancelAction, cancelWaiting, startableOf, stillStarting, waitingOf } from './waitingRuns.js';
+import { cancelAction, cancelWaiting, currentRunNote, startableOf, stillStarting, waitingOf } from './waitingRuns.js';
 import { button, lacks } from './words.js';
 
 /** @param isWhole whether to also show actions that are currently unavailable, disabled and with the reason */
@@ -49,7 +49,7 @@ export function isUnregistered(job) {
 
 const PAUSE_LIMITS = 'Waiting retries of scheduled runs are dropped. A pause does not affect requested runs, reruns or their retries.';
 
-const asPaused = job => ({ ...job, paused: true });
+const asPaused = job => ({ ...job, paused: true, isPausing: true });
 
 /**
  * @param states the states that the filter requires, such as 'failed'
@@ -107,6 +107,13 @@ export async function inBatches(items, noun, change) {
   }
 }
 
+/** Reruns or dismisses one due time. The server's message for a full queue describes the waiters of a lock. */
+export const changeRun = (name, route, dueAt) =>
+  send('POST', `${pathOf('jobs', name)}/${route}`, { dueAt }).catch(error => {
+    if (error.code !== 'TooManyWaiters') throw error;
+    throw new Error(`Too many requested runs of ${name} are waiting. Rerun the remaining due times after some of those runs have started.`);
+  });
+
 /** The button that runs the job again for the due time of a past run. */
 export function rerunAction(job, run, refresh) {
   const busy = job.run?.dueAt === run.dueAt ? 'This run is in progress.' : null;
@@ -149,7 +156,7 @@ const rerun = (job, run, refresh) =>
       job.paused && ' The job stays paused.',
     ),
     confirm: 'Rerun job',
-    run: () => send('POST', `${pathOf('jobs', job.name)}/rerun`, { dueAt: run.dueAt }).finally(refresh),
+    run: () => changeRun(job.name, 'rerun', run.dueAt).finally(refresh),
   });
 
 function runSkipped(job, { firstDueAt, lastDueAt, count }, refresh) {
@@ -175,7 +182,7 @@ function runSkipped(job, { firstDueAt, lastDueAt, count }, refresh) {
       },
     ],
     confirm: 'Run job',
-    run: ({ dueAt }) => send('POST', `${pathOf('jobs', job.name)}/rerun`, { dueAt }).finally(refresh),
+    run: ({ dueAt }) => changeRun(job.name, 'rerun', dueAt).finally(refresh),
   });
 }
 
@@ -219,8 +226,7 @@ const pause = (job, change) =>
         'No scheduled run of ',
         named(job),
         ` starts until the job is resumed. Runs that are due during the pause are skipped. ${PAUSE_LIMITS}`,
-        job.run && ' The current run continues.',
-        job.run?.askedFor && !job.run.stopRequested && ' It can be retried if it fails. Use "Stop run" to prevent that.',
+        currentRunNote(asPaused(job)),
       ),
       stillStarting([asPaused(job)]),
     ],
@@ -239,7 +245,7 @@ const resume = (job, change) =>
       null,
       named(job),
       ' runs on its schedule again, starting with the next occurrence.',
-      waitingOf(job).some(run => !run.askedFor) && ' The waiting attempt of its last scheduled run is dropped.',
+      waitingOf(job).some(run => run.starts === 'never') && ' The waiting attempt of its last scheduled run is dropped.',
     ),
     confirm: 'Resume job',
     run: () => change('resume'),
