@@ -1,7 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Storage;
-using Coordinator.Peers;
 using Coordinator.Peers.Storage;
 using Coordinator.Peers.Threads;
 using Coordinator.Raft;

@@ -17,7 +17,7 @@ internal static class JobHealthEvaluator
     /// </param>
     public static string? Find(JobSchedule schedule, TimeSpan? within, JobInfo job, DateTimeOffset since, DateTimeOffset now)
     {
-        if (JobStatusRules.FindFailed(job) is { } failed)
+        if (Client.JobStatusEvaluator.FindFailed(job) is { } failed)
         {
             string run = $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(failed.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz}";
             return failed is { Outcome: RunOutcome.Lost, Message.Length: > 0 }

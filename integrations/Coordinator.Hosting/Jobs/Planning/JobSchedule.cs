@@ -13,7 +13,7 @@ internal sealed class JobSchedule
     public const string Examples = "\"0 2 * * *\" (at 02:00), \"*/5 * * * *\" (every five minutes), \"@hourly\", \"30s\" or \"@every 2h\"";
 
     private const int MaxCounted = 100_000;
-    public const string Manual = Contracts.JobStatusRules.ManualSchedule;
+    public const string Manual = Client.JobStatusEvaluator.ManualSchedule;
     private const string Every = "@every ";
 
     private static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1);
