@@ -209,9 +209,28 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
         await _app.StartAsync(ListOf(Search(25)));
         await _app.RunAsync("config", "put", key, "false");
 
-        await _app.RunAsync("config", "rm", key);
+        CoordctlResult removed = await _app.RunAsync("config", "rm", key);
 
         Assert.Empty((await Stored.SnapshotAsync(_app.Prod)).Entries);
+        Assert.Equal("", removed.Error);
+    }
+
+    [Theory]
+    [InlineData("DELETE", null)]
+    [InlineData("PUT", "true")]
+    public async Task HTTP_names_the_placeholder_that_hides_a_definition_and_deleting_it_restores_the_flag(string method, string? value)
+    {
+        string placeholder = $"{_app.Prod}feature_management/feature_flags/Search";
+        await _app.StartAsync(ListOf(Search(25)));
+        await _app.RunAsync("config", "put", $"{placeholder}/enabled", "false");
+        await using HttpTestSilo silo = await group.ServeAsync();
+
+        HttpReply reply = await silo.SendAsync(method, $"/v1/config/{placeholder}/enabled", value);
+        Assert.Contains($"The placeholder {placeholder} hides", reply.Text, StringComparison.Ordinal);
+
+        await Stored.DeleteAsync(placeholder);
+        FlagResults expected = await EvaluateFileAsync(ListOf(Search(25)), "Search");
+        await UntilAsync(async () => await _app.EvaluateAsync("Search") == expected);
     }
 
     [Theory]

@@ -189,10 +189,14 @@ internal static class ConfigCommands
         remove.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
+            string? flagWarning = null;
+            client.Configuration.FlagWarned = warning => flagWarning = warning;
             bool existed = await client.Configuration.DeleteAsync(
                 parsed.GetRequiredValue(key), new DeleteOptions { ExpectedVersion = parsed.GetValue(IfVersion) }, cancelled);
+
             FeatureFlagPutCompleter flags = new(client.Configuration, GlobalOptions.IsOffline(parsed));
-            await flags.CompleteDeleteAsync(parsed.GetRequiredValue(key), cancelled);
+            if (await flags.CompleteDeleteAsync(parsed.GetRequiredValue(key), flagWarning, cancelled) is { } message)
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {message}"));
             await ActiveRolloutWarningPrinter.WarnOfKeyAsync(client, parsed.GetRequiredValue(key), cancelled);
             if (!existed)
                 await Console.Error.WriteLineAsync($"coordctl: key {parsed.GetValue(key)} does not exist.");

@@ -21,12 +21,6 @@ namespace Coordinator.Control;
 /// <param name="isOffline">Whether it is known that no instance runs.</param>
 internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configuration, bool isOffline)
 {
-    /// <summary>The content type of a disabled definition that stands in for FeatureManagement/ID.</summary>
-    private const string OffPlaceholder = "application/vnd.coordinator.flag-off+json";
-
-    /// <summary>The content type of a definition that only gives an "enabled" key its ID.</summary>
-    private const string IdPlaceholder = "application/vnd.coordinator.flag-id+json";
-
     private readonly ClientRolloutStore _store = new(configuration);
 
     /// <summary>
@@ -61,18 +55,21 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
     }
 
     /// <summary>Removes the placeholder of a deleted "enabled" key, which would otherwise keep the flag off.</summary>
-    public async Task CompleteDeleteAsync(string key, CancellationToken cancelled)
+    /// <param name="warning">The server's warning about the deletion, or null.</param>
+    /// <returns>A message for the user, or null if there is nothing to add.</returns>
+    public async Task<string?> CompleteDeleteAsync(string key, string? warning, CancellationToken cancelled)
     {
         if (SwitchIn(key) is not (var prefix, var name, IsInList: true))
-            return;
+            return warning;
         try
         {
-            await RemovePlaceholderAsync(await configuration.GetAsync(KeyOf(prefix, name), cancellationToken: cancelled), IdPlaceholder, cancelled);
+            ConfigEntry? definition = await configuration.GetAsync(KeyOf(prefix, name), cancellationToken: cancelled);
+            return await RemovePlaceholderAsync(definition, FeatureFlagPlaceholder.IdType, cancelled) is null ? warning : null;
         }
         // The requested key has been deleted, and the caller might have no permission for other keys.
         catch (CoordinatorException e) when (IsRejection(e))
         {
-            await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: the flag {name} might still be off. {e.Message}"));
+            return $"the flag {name} might still be off. {e.Message}";
         }
     }
 
@@ -94,20 +91,6 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
 
     private static ConfigEntry? FindEntry(FeatureFlagInventory flags, string key) => flags.Entries.FirstOrDefault(entry => Is(entry.Key, key));
 
-    /// <summary>Checks the value too, because the console keeps the content type when a user edits a key.</summary>
-    private static bool IsPlaceholder(ConfigEntry entry, string contentType)
-    {
-        const string Root = "flag";
-        if (entry.ContentType != contentType || ParsedConfigEntry.Read(entry, Root, out _) is not { } parsed)
-            return false;
-
-        return parsed.Settings.All(setting => IsId(setting.Key) || IsDisabled(setting.Key, setting.Value));
-
-        static bool IsId(string path) => Is(path, $"{Root}:{FeatureFlagList.Id}");
-
-        static bool IsDisabled(string path, string? value) => Is(path, $"{Root}:{FeatureFlagList.Enabled}") && Is(value ?? "", bool.FalseString);
-    }
-
     private static bool Is(string name, string expected) => name.Equals(expected, StringComparison.OrdinalIgnoreCase);
 
     private static bool IsRejection(CoordinatorException e) => e.Code is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated
@@ -123,10 +106,10 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
         ConfigEntry? definition = FindEntry(flags, key);
 
         // The placeholder of FeatureManagement/ID has no filters, so enabling it would affect all users.
-        if (isOn && definition is not null && IsPlaceholder(definition, OffPlaceholder))
+        if (isOn && definition is not null && FeatureFlagPlaceholder.IsStoredIn(definition, FeatureFlagPlaceholder.OffType))
             return await CompleteEarlierSchemaAsync(flags, id, isOn, cancelled);
         if (isOn)
-            return await RemovePlaceholderAsync(definition, IdPlaceholder, cancelled);
+            return await RemovePlaceholderAsync(definition, FeatureFlagPlaceholder.IdType, cancelled);
 
         // A name with a tilde is an encoded ID.
         if (flags.Stored.IdOf(name) is not null || flags.IsUndefined(id) || name.Contains('~'))
@@ -137,7 +120,7 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
         if (result.IsVerified && result.Instances.All(same => same.Source == FeatureFlagPrecedence.NameOf(flags.Prefix)))
             return null;
 
-        Step put = Step.Put(key, new JsonObject { [FeatureFlagList.Id] = id }.ToJsonString(), IdPlaceholder);
+        Step put = Step.Put(key, new JsonObject { [FeatureFlagList.Id] = id }.ToJsonString(), FeatureFlagPlaceholder.IdType);
         return await _store.ExecuteAsync([Check.ModifyRevision(key).Is(0)], [put], cancelled) is { } revision
             ? new Change(revision, $"the key has no effect without the ID of the flag, so the ID was stored in {key}.")
             : null;
@@ -150,7 +133,7 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
             return null;
 
         // Only the reports show whether the restored definition is enabled.
-        if (isOn && await RemovePlaceholderAsync(FindEntry(flags, flags.KeyFor(id)), OffPlaceholder, cancelled) is { } restored)
+        if (isOn && await RemovePlaceholderAsync(FindEntry(flags, flags.KeyFor(id)), FeatureFlagPlaceholder.OffType, cancelled) is { } restored)
         {
             FeatureFlagSwitchResult result = await VerifyAsync(flags.Prefix, id, isOn, restored.Revision, cancelled);
             if (result.IsVerified && !result.Instances.Any(same => same.IsOverridden))
@@ -165,7 +148,7 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
 
     private async Task<Change?> RemovePlaceholderAsync(ConfigEntry? entry, string contentType, CancellationToken cancelled)
     {
-        if (entry is null || !IsPlaceholder(entry, contentType))
+        if (entry is null || !FeatureFlagPlaceholder.IsStoredIn(entry, contentType))
             return null;
 
         return await _store.ExecuteAsync([Check.ModifyRevision(entry.Key).Is(entry.ModifyRevision)], [Step.Delete(entry.Key)], cancelled) is { } revision
@@ -204,7 +187,7 @@ internal sealed class FeatureFlagPutCompleter(CoordinatorConfiguration configura
     }
 
     private static Step MarkDefinition(Step step, string key) =>
-        step.Operation.Put is { } put && put.Key == key ? Step.Put(key, put.Value.ToStringUtf8(), OffPlaceholder) : step;
+        step.Operation.Put is { } put && put.Key == key ? Step.Put(key, put.Value.ToStringUtf8(), FeatureFlagPlaceholder.OffType) : step;
 
     private async Task<FeatureFlagSwitchResult> VerifyAsync(string prefix, string id, bool isOn, long revision, CancellationToken cancelled)
     {

@@ -83,6 +83,8 @@ internal static class FeatureFlagWriteAdvisor
                 else if (flags.Defines(id) is null && command.PutConfig is not null)
                     yield return $"{entry.Key} has no effect if the application defines the flag {id} in feature_management. {Advice(flags, id)}";
             }
+            if (AdviseOnPlaceholder(flags, entry) is { } ofPlaceholder)
+                yield return ofPlaceholder;
             if (command.DeleteConfig is not null)
                 continue;
 
@@ -98,6 +100,22 @@ internal static class FeatureFlagWriteAdvisor
 
     private static string? AdviseOnSources(FeatureFlagInventory flags, string id, bool isInList) =>
         FeatureFlagPrecedence.FindWinner(flags, id, isInList) ?? FeatureFlagPrecedence.FindEarlierOverride(flags, id);
+
+    /// <summary>Warns if an "enabled" key no longer turns off its flag, but the flag's placeholder remains.</summary>
+    private static string? AdviseOnPlaceholder(FeatureFlagInventory flags, ConfigEntry written)
+    {
+        const string Suffix = $"/{FeatureFlagList.Enabled}";
+        bool turnsOff = bool.TryParse(TextDecoder.Decode(written.Value.ToArray()), out bool isOn) && !isOn;
+        if (turnsOff || !written.Key.EndsWith(Suffix, StringComparison.OrdinalIgnoreCase))
+            return null;
+
+        string key = written.Key[..^Suffix.Length];
+        ConfigEntry? placeholder = flags.Entries.FirstOrDefault(entry => entry.Key.Equals(key, StringComparison.OrdinalIgnoreCase) && IsPlaceholder(entry));
+        return placeholder is null ? null : $"The placeholder {placeholder.Key} hides the flag's definition and filters. To restore them, delete that key.";
+
+        static bool IsPlaceholder(ConfigEntry entry) =>
+            FeatureFlagPlaceholder.IsStoredIn(entry, FeatureFlagPlaceholder.IdType) || FeatureFlagPlaceholder.IsStoredIn(entry, FeatureFlagPlaceholder.OffType);
+    }
 
     private static string? AdviseOnList(FeatureFlagInventory flags, string key, ParsedConfigEntry parsed, AuditAction action)
     {

@@ -82,7 +82,8 @@ internal static class ConfigOpenApiOperations
     };
 
     public static readonly OpenApiRouteDescription Delete = new(
-        "deleteConfig", "Deletes a key.", Revised, [.. Conditions, .. OptionalSession], [KeyNotFound, .. ValidationErrors]);
+        "deleteConfig", "Deletes a key.", Json<WriteResultJson>(["revision"], ["check", "warning"]),
+        [.. Conditions, .. OptionalSession], [KeyNotFound, .. ValidationErrors]);
 
     public static readonly OpenApiRouteDescription Compact = new(
         "compactConfig", "Discards the history before a revision.", Revised,
