@@ -264,6 +264,11 @@ internal sealed class PartitionOwnershipStateMachine(PartitionMemberSettings set
         _failing.Remove(slot.Name);
     }
 
+    /// <summary>
+    /// Gives up a partition. A partition whose lock is neither held nor requested is forgotten. Started work can first
+    /// wait for a successor. A stopping member cancels all other work at once, and a running member stops at most
+    /// <see cref="PartitionMemberSettings.MaxConcurrentMoves"/> partitions at a time.
+    /// </summary>
     private void Drop(Slot slot, PartitionStopReason reason)
     {
         // A partition that was dropped earlier is already queued to stop, unless it was still waiting for a successor.

@@ -96,9 +96,13 @@ internal sealed class SiloPoller(
             if (port == PortProbeResult.Unreachable)
                 forwarded.Fail(other);
         }
-        MemberProbeResult contact = port == PortProbeResult.Closed && await HasExitedAsync(other, stopping) ? MemberProbeResult.Exited
-            : await IsIsolatedAsync(other, port, isLost, stopping) ? MemberProbeResult.Isolated
-            : MemberProbeResult.Unresponsive;
+
+        MemberProbeResult contact = MemberProbeResult.Unresponsive;
+        if (port == PortProbeResult.Closed && await HasExitedAsync(other, stopping))
+            contact = MemberProbeResult.Exited;
+        else if (await IsIsolatedAsync(other, port, isLost, stopping))
+            contact = MemberProbeResult.Isolated;
+
         probes.Report(other, contact, port);
     }
 

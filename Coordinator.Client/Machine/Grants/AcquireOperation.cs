@@ -60,8 +60,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     public string? SuspectedCycle { get; set; }
 
     /// <summary>
-    /// The client-side queues of the requested resources. The list is empty for a semaphore, which a session can hold
-    /// many times.
+    /// The client-side queues of the requested resources, one for each name.
     /// </summary>
     public IReadOnlyList<LocalWaitQueue> Queues { get; set; } = [];
 

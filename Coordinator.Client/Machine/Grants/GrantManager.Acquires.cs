@@ -261,6 +261,8 @@ internal sealed partial class GrantManager
             return;
         }
 
+        // The cluster stores no result for a detached request, which might still be waiting or granted. The response to
+        // a cancel request shows the outcome (safety rule 16).
         if (result.Error == ErrorCode.RequestIdStale && acquire.IsDetached)
         {
             if (acquire.Cancel is null)
@@ -300,8 +302,9 @@ internal sealed partial class GrantManager
             return;
         }
 
-        // A retry can succeed in two cases: the request was canceled but not by this client, or the request reached the
-        // cluster before this client's own release of the lock did.
+        // A retry can succeed if this client did not cause the cancellation, or if the request reached the cluster
+        // before this client's own release or another of its try-acquire requests had ended. A retry can also succeed
+        // after MakeRoomFor has released cached locks that counted toward a limit.
         bool canRetrySucceed = isRepeatable && !isUnavailable;
         if ((canRetrySucceed && ShouldReacquire(acquire, result)) || MakeRoomFor(acquire, result))
         {

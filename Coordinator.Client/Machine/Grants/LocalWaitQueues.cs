@@ -96,8 +96,8 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
         if (!NeedsSlot(acquire) || HasSlotFor(acquire))
             return true;
 
-        // Without a slot, the request is sent as a probe, which does not wait. A probe that failed waits for a slot,
-        // and so does a request for a semaphore that already has a pending request.
+        // Without a slot, the request is sent as a probe, which does not wait. A probe that failed has a SlotPlace and
+        // waits for a slot. A request for a semaphore that already has a pending request stays in its local queue.
         return acquire.SlotPlace is null && !IsAdditionalSemaphoreWait(acquire);
     }
 
@@ -274,9 +274,12 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
         bool isReentry = acquire.Request.IsReentrant && queue.Holdings.Count > 0;
         if (acquire.Upgrades is not null || isReentry)
             return true;
+
+        // Only the cluster knows whether a semaphore has permits for a try-acquire request.
         if (acquire is { IsTrying: true, Request.IsCounted: true })
             return true;
 
+        // AllowsSharing applies only to a try-acquire request. A reader that can wait keeps its place in the queue.
         return queue.Waiting.TakeWhile(ahead => ahead != acquire).All(ahead => CanBePassed(ahead) || queue.AllowsSharing(acquire, ahead));
     }
 }

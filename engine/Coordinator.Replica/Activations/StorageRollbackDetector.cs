@@ -149,7 +149,7 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
     /// <see langword="null"/> otherwise.
     /// </param>
     /// <returns>
-    /// <see langword="true"/> if the message was handled or buffered and must not be passed to Raft now.
+    /// <see langword="true"/> if the message was handled, buffered or dropped, and must not be passed to Raft now.
     /// </returns>
     public bool Takes(Envelope envelope, MessageAdmissionResult admission, out string? verdict)
     {
@@ -157,7 +157,7 @@ internal sealed class StorageRollbackDetector(ReplicaContext replica, PeerContac
         MessageType type = envelope.Message.Type;
         bool isOfStorage = type is MessageType.StorageQuestion or MessageType.StorageAnswer;
 
-        // Ignore senders that are not members of the group or whose storage ID does not match.
+        // A stopped or damaged replica records nothing. A foreign sender has left the group or has another storage ID.
         if (!CanReportObservedWrites || admission == MessageAdmissionResult.Foreign)
             return isOfStorage;
 

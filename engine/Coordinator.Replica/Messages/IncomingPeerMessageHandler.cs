@@ -4,8 +4,8 @@ namespace Coordinator.Replica;
 
 /// <summary>Validates messages from other peers and passes them to Raft.</summary>
 /// <remarks>
-/// Three kinds of messages never reach Raft (safety rules 1 and 5): messages from non-members, messages from replaced
-/// activations, and responses to an earlier activation of this peer.
+/// Three kinds of messages never reach Raft (safety rules 1 and 5): messages from removed peers or with the wrong
+/// storage ID, messages from replaced activations, and responses to an earlier activation of this peer.
 /// </remarks>
 /// <param name="drainRaft">Processes all of Raft's pending output.</param>
 internal sealed class IncomingPeerMessageHandler(

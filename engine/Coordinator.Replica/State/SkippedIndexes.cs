@@ -42,6 +42,10 @@ internal sealed class SkippedIndexes
     }
 
     /// <summary>Returns the period that covers the TTLs in the logs that were discarded recently.</summary>
+    /// <remarks>
+    /// A recovery from data loss estimates the TTLs in the lost entries from those in the remaining log. That log is
+    /// short after a jump or an erasure, so the estimate also uses this period.
+    /// </remarks>
     public GracePeriod GetRecentHolds(long appliedIndex)
     {
         GracePeriod holds = default;

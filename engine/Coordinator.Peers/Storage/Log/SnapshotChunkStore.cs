@@ -135,7 +135,7 @@ internal static class SnapshotChunkStore
             if (chunk == 0 && SnapshotChunkCodec.IsCompressed(row))
                 decoded = new byte[SnapshotPointer.ChunkBytes];
 
-            // Both sizes come from a verified row, so it is safe to allocate.
+            // The checksum of the peer's row covers pointer.Bytes and pointer.Chunks, so it is safe to allocate.
             buffer ??= Buffers.Open(key.Group, pointer.Index, decoded is null ? pointer.Bytes : SnapshotChunkCodec.MaxBytesOf(pointer.Chunks));
             read += length;
 

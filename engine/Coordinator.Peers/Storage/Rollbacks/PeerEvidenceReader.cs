@@ -56,6 +56,8 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
     public PeerEvidence Compare(PeerKey key, MarkerReading reading, StorageMark stored, DatabaseMoment now)
     {
         MarkerFindings findings = reading.Marker?.Findings ?? default;
+
+        // Advance stores nothing. Without a marker, it returns only the position that this process remembers.
         StorageWitness? known = options.Memory!.Advance(key, reading.StorageId, reading.Known);
         long localEpoch = Math.Max(findings.FileEpoch, options.Memory.Advance(key, reading.StorageId, marker: null)?.Mark.Epoch ?? 0);
         bool haveAllRowsChanged = findings.ChangeOfAllRows != StorageChange.None;
@@ -66,7 +68,8 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
             IsApplication = options.Renews,
             Change = haveAllRowsChanged ? findings.ChangeOfAllRows : ChangeBetween(findings.Identity, now),
             Rollback = predatesRecovery ? RecoveryUndone : FindRollback(known, stored),
-            // Rows also show that later activations never took part in the group.
+            // The file or the process must know the last activation. If all marker rows were restored or promoted, the
+            // highest epoch in any copy suffices, because an activation writes its marker before it joins the group.
             HasCurrentMarker = localEpoch >= (haveAllRowsChanged ? known!.Mark.Epoch : stored.Epoch),
         };
     }

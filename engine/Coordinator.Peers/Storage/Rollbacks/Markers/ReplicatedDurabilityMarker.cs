@@ -34,6 +34,8 @@ internal sealed class ReplicatedDurabilityMarker(DurabilityMarkerCopyTables copi
         if (local is not null)
             Merge(local with { Moment = default });
 
+        // Only a copy with a Moment can vouch for the storage. Wait for one such row or for a majority of the tables,
+        // and then briefly for the rest. ReadLateCopyAsync merges the rows that arrive later.
         await copies.WaitAsync(reads, (_, row) => row is not null && row.Marker.Moment != default, cancellationToken);
         List<Copy> rows = [];
         foreach (Task<Copy?> read in reads)
