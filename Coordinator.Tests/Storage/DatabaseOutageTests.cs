@@ -29,6 +29,33 @@ public sealed class DatabaseOutageTests
     }
 
     [Fact]
+    public void Lost_connections_are_logged_as_an_outage_only_if_the_failures_continue()
+    {
+        using RecordedLog log = new();
+        FakeTimeProvider time = new();
+        DatabaseOutageTracker outage = new(Tables, time);
+        PostgresException terminated = new("terminating connection", "FATAL", "FATAL", PostgresErrorCodes.AdminShutdown);
+        NpgsqlException broken = new("Exception while reading from stream", new EndOfStreamException());
+
+        outage.Begin(log, terminated);
+        outage.Begin(log, broken);
+        Assert.NotNull(outage.Description);
+        outage.End(log);
+        Assert.Empty(log.Lines);
+
+        outage.Begin(log, terminated);
+        outage.Begin(log, new NpgsqlException("Failed to connect", new SocketException((int)SocketError.ConnectionRefused)));
+        outage.End(log);
+        Assert.Equal([2011, 2025], ShownIds(log));
+
+        // A proxy accepts each new connection, and then closes it.
+        outage.Begin(log, broken);
+        time.Advance(TimeSpan.FromSeconds(1));
+        outage.Begin(log, broken);
+        Assert.Equal([2011, 2025, 2011], ShownIds(log));
+    }
+
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task An_unresponsive_database_is_not_reported_as_an_exhausted_pool()
     {

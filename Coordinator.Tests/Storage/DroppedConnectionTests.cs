@@ -1,6 +1,7 @@
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
+using Coordinator.Tests.Client;
 using Coordinator.Tests.Postgres;
 using Npgsql;
 
@@ -50,6 +51,20 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         Assert.NotNull(await database.ReadEpochsAsync());
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(later)));
         Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(earlier, 3)));
+    }
+
+    [Fact]
+    public async Task A_connection_that_ended_while_idle_is_not_logged_as_an_outage()
+    {
+        using RecordedLog log = new();
+        PeerDatabase database = await OpenAsync(DirectOptions() with { CheckInterval = TimeSpan.FromHours(1) }, logs: log);
+        await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check");
+        Assert.NotNull(await database.ReadEpochsAsync());
+
+        await EndConnectionsAsync();
+
+        Assert.Null(await database.ReadEpochsAsync());
+        Assert.DoesNotContain(log.Lines, line => line.Id == 2011);
     }
 
     [Fact]

@@ -12,8 +12,8 @@ namespace Coordinator.Peers.Storage;
 /// placement and the status all use this signal. This type is thread-safe.
 /// </summary>
 /// <remarks>
-/// Invariants: an outage is logged once when it starts and once when it ends, however many operations fail. The
-/// description never contains credentials.
+/// Invariants: an outage is logged once when it starts and once when it ends, however many operations fail. The loss
+/// of open connections is not logged if new ones work. The description never contains credentials.
 /// </remarks>
 internal sealed class DatabaseOutageTracker(string connectionString, TimeProvider time, DatabaseRoute? route = null)
 {
@@ -24,12 +24,16 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
 
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
+    /// <summary>How long connections must keep breaking before that alone is logged as an outage.</summary>
+    private static readonly TimeSpan MinConnectionLoss = TimeSpan.FromSeconds(1);
+
     private readonly Lock _gate = new();
     private readonly Dictionary<object, long> _warnedAt = [];
     private volatile string? _description;
     private volatile string? _fullDisk;
     private volatile string? _blocked;
     private bool _hasResponded;
+    private bool _isLogged;
     private long _since;
 
     /// <summary>Occurs when <see cref="Problem"/> changes. A handler must not block.</summary>
@@ -124,13 +128,19 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
         {
             string? before = _description;
             _description = $"Database {Name}{Separator}{reason}.";
-            if (before == _description)
-                return;
             if (before is null)
-            {
                 _since = time.GetTimestamp();
+
+            // An available database also ends connections. If it is unavailable, the next attempt to connect fails.
+            bool isProven = !IsLostConnection(failure) || time.GetElapsedTime(_since) >= MinConnectionLoss;
+            if (isProven && !_isLogged)
+            {
+                _isLogged = true;
                 StorageLogMessages.DatabaseUnavailable(log, Name, reason);
             }
+
+            if (before == _description)
+                return;
         }
         Changed?.Invoke();
     }
@@ -156,13 +166,20 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
             if (_description is null)
                 return;
             _description = null;
-            StorageLogMessages.DatabaseAvailable(log, Name, DurationFormat.Of(time.GetElapsedTime(_since)));
+            if (_isLogged)
+                StorageLogMessages.DatabaseAvailable(log, Name, DurationFormat.Of(time.GetElapsedTime(_since)));
+            _isLogged = false;
         }
         Changed?.Invoke();
     }
 
     /// <summary>Returns whether the database has responded since the previous call.</summary>
     public bool TakeHasResponded() => Interlocked.Exchange(ref _hasResponded, false);
+
+    /// <summary>Returns whether the failure shows only that one open connection has ended.</summary>
+    private static bool IsLostConnection(Exception failure) => failure is
+        PostgresException { SqlState: PostgresErrorCodes.AdminShutdown or PostgresErrorCodes.IdleSessionTimeout }
+        or NpgsqlException { InnerException: IOException or InvalidOperationException };
 
     private void UpdateBlocked(ILogger log)
     {
