@@ -7,6 +7,7 @@ using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
+using Coordinator.Replica.Instances;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Instances.Streams;
@@ -75,6 +76,38 @@ public sealed class InApplicationStreamTests(PostgresServer server) : InApplicat
         ((OrleansHost)other.GetRunningHost()!).Services.GetRequiredService<PrimaryStreamConnector>()
             .SiloStatusChangeNotification(primary, global::Orleans.Runtime.SiloStatus.Dead);
         Assert.True(Record.Exception(() => Exchange(stream, read)) is IOException or ObjectDisposedException);
+    }
+
+    [Fact]
+    public async Task An_instance_that_was_declared_dead_during_an_outage_is_available_only_after_its_restart()
+    {
+        const int AvailableAgain = 4504;
+        const string Outage = "The database is unavailable.";
+        using NotedLogs logs = new();
+        HostApplicationBuilder builder = Builder();
+        builder.Logging.AddProvider(logs);
+        IHost instance = await StartAsync(builder);
+        await PutAsync(instance, "1");
+        InstanceLifecycleDriver lifecycle = instance.Services.GetRequiredService<InstanceLifecycleDriver>();
+        await UntilAsync(() => lifecycle.Apply((machine, _) => machine.HasJoined) && lifecycle.Status.Problem is null);
+        SiloHost dead = instance.GetRunningHost()!;
+        int before = logs.CountOf(AvailableAgain);
+
+        // The trigger keeps the heartbeats from showing the instance that it is dead.
+        await ExecuteAsync(
+            """
+            CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'heartbeat blocked'; END $$;
+            CREATE TRIGGER reject BEFORE UPDATE ON coordinator_orleans.member FOR EACH ROW WHEN (OLD.status = 6) EXECUTE FUNCTION reject();
+            UPDATE coordinator_orleans.member SET status = 6
+            """);
+        lifecycle.Apply((machine, _) => machine.OnDiagnosed(new InstanceFailure(Outage, InstanceFailureKind.DatabaseUnavailable)));
+        await UntilAsync(() => lifecycle.Status.Problem != Outage);
+        Assert.NotNull(lifecycle.Status.Problem);
+        Assert.Equal(before, logs.CountOf(AvailableAgain));
+
+        await ExecuteAsync("DROP TRIGGER reject ON coordinator_orleans.member; UPDATE coordinator_orleans.membership SET version = version + 1");
+        await UntilAsync(() => logs.CountOf(AvailableAgain) > before);
+        Assert.NotSame(dead, instance.GetRunningHost());
     }
 
     [Fact]

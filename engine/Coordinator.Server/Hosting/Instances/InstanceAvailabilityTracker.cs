@@ -127,6 +127,10 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
     {
         bool awaitsInstances = AwaitsOtherInstances(running);
         bool isReady = running.IsReady && !running.HasDatabaseOutage && !awaitsInstances;
+        // The other instances can have declared this instance dead during the outage, which its silo learns only later.
+        bool endsOutage = isReady && lifecycle.Status.Problem is not null;
+        if (endsOutage)
+            isReady = await running.ConfirmMembershipAsync();
         running.Route?.Refresh();
         // An application's own silo opens no streams.
         if (running is { Address: not null, Route: null })
@@ -138,7 +142,9 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
             lifecycle.Apply((machine, now) =>
             {
                 machine.OnOutdatedInstances(now, outdated);
-                machine.OnReady(now);
+                // A problem that was reported during this check lasts until the next check has confirmed its end.
+                if (endsOutage || machine.Status.Problem is null)
+                    machine.OnReady(now);
             });
         }
         else if (lifecycle.Apply((machine, now) => machine.OnNotReady(now)))

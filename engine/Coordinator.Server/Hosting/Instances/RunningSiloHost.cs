@@ -11,6 +11,8 @@ namespace Coordinator.Server.Instances;
 /// <param name="Ending">Canceled before the host stops.</param>
 internal sealed record RunningSiloHost(SiloHost Host, Task<Guid> Bootstrapped, HttpInterfaceOptions Interfaces, IPAddress? Address, CancellationToken Ending)
 {
+    private readonly InstanceHeartbeatExchanger? _heartbeat = (Host as OrleansHost)?.Services.GetService<InstanceHeartbeatExchanger>();
+
     /// <summary>The route to the primary instance, or null if the host opens no streams.</summary>
     public PrimaryStreamConnector? Route { get; } = (Host as OrleansHost)?.Services.GetService<PrimaryStreamConnector>();
 
@@ -18,4 +20,7 @@ internal sealed record RunningSiloHost(SiloHost Host, Task<Guid> Bootstrapped, H
 
     /// <summary>Whether a group reports that its database has failed. A route to the primary can still exist.</summary>
     public bool HasDatabaseOutage => !Host.IsReady && Host.Groups.Any(group => !group.IsReady && group.FindOutage() is not null);
+
+    /// <summary>Returns false if the other instances have declared this host dead, or if that is unknown.</summary>
+    public Task<bool> ConfirmMembershipAsync() => _heartbeat?.ConfirmMembershipAsync(Ending) ?? Task.FromResult(true);
 }

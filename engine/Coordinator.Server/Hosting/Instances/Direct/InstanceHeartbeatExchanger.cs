@@ -148,6 +148,25 @@ internal sealed class InstanceHeartbeatExchanger(
         };
     }
 
+    /// <summary>
+    /// Writes an additional heartbeat, and returns whether the database lists this silo as alive. The heartbeat also
+    /// invalidates any verdict that another instance is about to write. This method is thread-safe.
+    /// </summary>
+    public async Task<bool> ConfirmMembershipAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await using PooledCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey, writer.IsSuspended);
+            await using NpgsqlDataReader row = await exchange.ExecutePreparedReaderAsync(cancellationToken);
+            return await row.ReadAsync(cancellationToken) && (SiloStatus?)(row[1] as int?) is not (null or SiloStatus.Dead);
+        }
+        catch (Exception e) when (e is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
+        {
+            InstanceLogMessages.HeartbeatFailed(log, e.Message);
+            return false;
+        }
+    }
+
     /// <param name="hosts">The silos on which the grain directory lists a peer.</param>
     private static MemberLivenessEvidence<SiloAddress> EvidenceOf(NpgsqlDataReader row, string[] hosts)
     {
