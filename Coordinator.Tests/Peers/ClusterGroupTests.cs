@@ -331,6 +331,25 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
+    public async Task The_last_running_silo_does_not_wait_for_a_successor()
+    {
+        _silos.Configure = options => options with { HandOverTimeout = 10 * WaitTimeout };
+        await _silos.StartAsync(SilosInMemory.Ids);
+        await OneClusterAsync();
+
+        // A session makes the leader write the time before the handover.
+        Command create = new() { CreateSession = new CreateSession { Nonce = ByteString.CopyFrom(new byte[16]), TtlUs = 60_000_000 } };
+        await UntilAsync(async () => (await _silos["a"].Gateway.ExecuteAsync(create, CancellationToken.None)).Result?.SessionId > 0, "a session exists");
+        string leader = "";
+        await UntilAsync(() => (leader = Array.Find(SilosInMemory.Ids, silo => _silos[silo].Gateway.Leader() is { Status.IsReady: true }) ?? "").Length > 0);
+
+        // The links close immediately, so the handover begins before the leader has noticed the loss of its quorum.
+        Task stopped = Task.WhenAll(SilosInMemory.Ids.Except([leader]).Select(silo => _silos.StopAsync(silo)));
+        await _silos.On(leader).HandOverAsync().WaitAsync(WaitTimeout);
+        await stopped;
+    }
+
+    [Fact]
     public async Task A_silo_that_lost_its_peer_serves_watches_through_the_leader_even_when_the_leader_changes()
     {
         _silos.LeaderTimeout = TimeSpan.FromSeconds(3);

@@ -168,7 +168,10 @@ internal sealed class HostedGroup : IGatewayHost, IAsyncDisposable
         if (Gateway.Leader() is null)
             return;
         await RecordTimeAsync(limit);
-        await TransferLeader(limit).ToAsync(PeerId.None, CancellationToken.None);
+
+        // A leader without a quorum steps down during that write, and no successor would ever appear.
+        if (Gateway.Leader() is not null)
+            await TransferLeader(limit).ToAsync(PeerId.None, CancellationToken.None);
     }
 
     /// <summary>
