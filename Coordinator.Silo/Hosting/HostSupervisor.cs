@@ -34,6 +34,9 @@ internal sealed class HostSupervisor(
     private bool _wasDeclaredDead;
     private string? _loggedProblem;
 
+    /// <summary>Whether a peer might still run. A discarded host's peers count until it has stopped.</summary>
+    public bool RunsPeers => _host?.Groups.Any(group => group.RunsPeers) ?? !_hostStopped.IsCompleted;
+
     /// <summary>Starts a host and waits until it is ready.</summary>
     /// <exception cref="StartupException">The host cannot start.</exception>
     public async Task StartAsync(CancellationToken stopping)

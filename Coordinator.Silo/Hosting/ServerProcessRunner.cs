@@ -299,9 +299,13 @@ internal sealed class ServerProcessRunner : IDisposable
         {
             await (_host?.DisposeAsync().AsTask() ?? Task.CompletedTask).WaitAsync(GroupTimeout, _time);
         }
-        catch (TimeoutException)
+        catch (TimeoutException) when (_host!.RunsPeers)
         {
             _logger.GroupNotStopped(DurationFormat.Of(GroupTimeout));
+        }
+        catch (TimeoutException)
+        {
+            _logger.HostNotClosed(DurationFormat.Of(GroupTimeout));
         }
     }
 

@@ -26,6 +26,10 @@ internal static partial class SiloLogMessages
     [LoggerMessage(1005, LogLevel.Error, "The peers did not stop within {Patience}. Continuing shutdown")]
     public static partial void GroupNotStopped(this ILogger logger, string patience);
 
+    [LoggerMessage(1067, LogLevel.Information,
+        "The peers have stopped, but leaving the cluster and closing the connections took longer than {Timeout}. Continuing shutdown")]
+    public static partial void HostNotClosed(this ILogger logger, string timeout);
+
     [LoggerMessage(1006, LogLevel.Critical, "Server {Told} reports that another process is already running as server {SiloId}. This process is stopping")]
     public static partial void SiloIdTaken(this ILogger logger, string siloId, string told);
 

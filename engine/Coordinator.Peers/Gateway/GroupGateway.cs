@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Coordinator.Contracts;
 using Coordinator.Peers;
+using Coordinator.Replica;
 using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;
@@ -80,6 +81,9 @@ public partial class GroupGateway : IAsyncDisposable
 
     /// <summary>The leader if it runs in this process, even if this gateway reaches it through another one.</summary>
     internal virtual PeerLoop? LeaderInProcess => Leader();
+
+    /// <summary>Whether a local peer has not stopped yet.</summary>
+    internal bool RunsPeers => _peers.Any(peer => peer.Status.Service is not (ServiceState.Stopped or ServiceState.Quarantined));
 
     private bool QueuesBursts => _others is not null;
 
