@@ -7,6 +7,7 @@ using Coordinator.Peers;
 using Coordinator.Peers.Startup;
 using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
+using Coordinator.Silo.Backups;
 using Coordinator.Silo.Telemetry;
 using Microsoft.Extensions.Hosting.Systemd;
 using Npgsql;
@@ -197,6 +198,8 @@ internal sealed class ServerProcessRunner : IDisposable
         };
         if (options.Restore is not null && _restore is null)
             await PendingRestoreWaiter.WaitAsync(options, _logger, _time, stopping);
+        StoredGroupReader stored = new([connectionString, .. options.Orleans?.Databases.Values ?? []], options.DurabilityMarkerFolder);
+        _web.ServeStoredSnapshots(new StoredSnapshotSaver(stored.ReadAsync), options.Groups);
         _host = new HostSupervisor(connectionString, options, _restore, _web, _monitor!, _logger, _time);
         await _host.StartAsync(stopping);
         if (_web.IsLogHumanReadable)

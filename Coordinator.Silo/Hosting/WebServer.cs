@@ -1,7 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using Coordinator.Contracts;
+using Coordinator.Grains;
+using Coordinator.Peers;
 using Coordinator.Peers.Startup;
+using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Http;
 using Coordinator.Server.Telemetry;
@@ -34,6 +37,7 @@ internal sealed class WebServer : IAsyncDisposable
     private readonly CertificateHostCheck? _hostCheck;
     private readonly RequestDelegate _starting;
     private volatile RequestDelegate _pipeline;
+    private volatile Lazy<RequestDelegate>? _staleSnapshots;
     private CancellationTokenSource _suspended = new();
 
     /// <summary>Builds the server without starting it.</summary>
@@ -76,7 +80,9 @@ internal sealed class WebServer : IAsyncDisposable
             app.Use(next => context =>
             {
                 HttpTelemetryEnricher.LeaveOut();
-                return next(context);
+                // "snapshot save --all" needs the number of groups, and the status is not available yet.
+                HttpResponseWriter.SetHeader(context, "X-Coordinator-Groups", options.Groups);
+                return _staleSnapshots is { } snapshots && StoredSnapshotSaver.Serves(context.Request) ? snapshots.Value(context) : next(context);
             });
             app.UseCoordinatorGuards();
             app.MapStarting();
@@ -150,6 +156,27 @@ internal sealed class WebServer : IAsyncDisposable
             await using CancellationTokenRegistration abort = suspended.UnsafeRegister(static open => ((HttpContext)open!).Abort(), context);
             await next(context);
         };
+    }
+
+    /// <summary>
+    /// Serves stale snapshots from the databases while no peer runs. That includes the startup, because an Orleans host
+    /// waits indefinitely for a majority of its databases.
+    /// </summary>
+    public void ServeStoredSnapshots(StoredSnapshotSaver saver, int groups)
+    {
+        _app.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.StoredSnapshots = saver;
+        _staleSnapshots = new(() => Build(app =>
+        {
+            SnapshotRequestLimiter limiter = new();
+            GroupGateway[] withoutPeers =
+            [
+                .. Enumerable.Range(0, groups)
+                    .Select(group => new GroupGateway(group, IGatewayHost.None, TimeSpan.Zero, TimeProvider.System) { SnapshotRequestLimiter = limiter }),
+            ];
+            app.UseCoordinatorGuards();
+            app.UseCoordinatorAuthentication(withoutPeers);
+            app.MapCoordinatorHttp(withoutPeers);
+        }));
     }
 
     /// <summary>

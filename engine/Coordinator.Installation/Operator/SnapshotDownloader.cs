@@ -11,6 +11,8 @@ namespace Coordinator.Installation.Operator;
 /// </summary>
 internal sealed class SnapshotDownloader : IDisposable
 {
+    private const string StatusPath = "/v1/status";
+
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
@@ -42,8 +44,11 @@ internal sealed class SnapshotDownloader : IDisposable
 
     /// <summary>Returns the number of groups in the cluster.</summary>
     /// <exception cref="StartupException">The silo did not respond.</exception>
-    public Task<int> CountGroupsAsync(CancellationToken stopping) => RequestAsync("/v1/status", waits: false, async (response, silence) =>
+    public Task<int> CountGroupsAsync(CancellationToken stopping) => RequestAsync(StatusPath, waits: false, async (response, silence) =>
     {
+        if (FindGroupCount(response) is { } count)
+            return count;
+
         using JsonDocument status = await JsonDocument.ParseAsync(
             await response.Content.ReadAsStreamAsync(silence.Token), cancellationToken: silence.Token);
         return status.RootElement.GetProperty("groups").GetArrayLength();
@@ -77,7 +82,7 @@ internal sealed class SnapshotDownloader : IDisposable
             while (true)
             {
                 using HttpResponseMessage response = await _http.GetAsync(from, HttpCompletionOption.ResponseHeadersRead, silence.Token);
-                if (response.IsSuccessStatusCode)
+                if (response.IsSuccessStatusCode || (path == StatusPath && FindGroupCount(response) is not null))
                     return await read(response, silence);
                 // The URL of a standalone server can have any path, such as that of its status page.
                 if (response.StatusCode == HttpStatusCode.NotFound && from != atRoot)
@@ -105,6 +110,10 @@ internal sealed class SnapshotDownloader : IDisposable
             throw new StartupException(ExitCode.Failed, $"Failed to download the snapshot from {from}: {ReasonOf(e)}", e);
         }
     }
+
+    /// <summary>Returns the number of groups that a starting server reports instead of its status, or null.</summary>
+    private static int? FindGroupCount(HttpResponseMessage response) =>
+        response.Headers.TryGetValues("X-Coordinator-Groups", out IEnumerable<string>? values) && int.TryParse(values.First(), out int count) ? count : null;
 
     // The message of a failed TLS handshake only refers to its inner exception.
     private static string ReasonOf(Exception failure) =>

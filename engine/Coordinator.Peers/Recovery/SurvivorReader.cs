@@ -35,7 +35,7 @@ public static class SurvivorReader
         await using ConnectionSource database = new(connectionString, login: null, ConnectionProfile.Inspection with { CommandSeconds = 0 });
         await using NpgsqlConnection connection = await database.OpenConnectionAsync(cancellationToken);
         await RequireUnusedAsync(connection, source, MaxIdleTime, cancellationToken);
-        return await ReadInUseAsync(source, connection, verifiesAll: true, cancellationToken)
+        return await ReadInUseAsync(source, connection, verifiesAll: true, group: null, cancellationToken)
             ?? throw new RecoveryException($"{source} does not contain a cluster.");
     }
 
@@ -44,17 +44,18 @@ public static class SurvivorReader
     /// </summary>
     /// <param name="connection">An open connection, which cannot be reused afterward.</param>
     /// <param name="verifiesAll">Whether to also read the log entries that the snapshots already contain.</param>
+    /// <param name="group">The only group to read, or <see langword="null"/> for all groups.</param>
     /// <returns><see langword="null"/> if the database never contained a cluster, even if its tables exist.</returns>
     /// <inheritdoc cref="ReadAsync(string,string,CancellationToken)"/>
     internal static async Task<SurvivingDatabase?> ReadInUseAsync(
-        string source, NpgsqlConnection connection, bool verifiesAll, CancellationToken cancellationToken)
+        string source, NpgsqlConnection connection, bool verifiesAll, int? group, CancellationToken cancellationToken)
     {
         await BeginAsync(connection, cancellationToken);
         try
         {
             return await SchemaMigrator.ReadVersionAsync(connection, SchemaMigrations.Version) == 0
                 ? null
-                : await ReadAsync(source, connection, verifiesAll, cancellationToken);
+                : await ReadAsync(source, connection, verifiesAll, group, cancellationToken);
         }
         catch (DatabaseRefusedException e)
         {
@@ -68,13 +69,13 @@ public static class SurvivorReader
     }
 
     private static async Task<SurvivingDatabase?> ReadAsync(
-        string source, NpgsqlConnection connection, bool verifiesAll, CancellationToken cancellationToken)
+        string source, NpgsqlConnection connection, bool verifiesAll, int? group, CancellationToken cancellationToken)
     {
         if (await ClusterBootstrapStore.ReadAsync(connection) is not { } cluster)
             return null;
         List<Survivor> survivors = [];
         List<DamagedPeer> damaged = [];
-        foreach (StoredPeer peer in cluster.Peers)
+        foreach (StoredPeer peer in cluster.Peers.Where(peer => group is null || peer.Key.Group == group))
         {
             string? damage;
             try

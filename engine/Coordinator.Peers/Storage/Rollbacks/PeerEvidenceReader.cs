@@ -72,7 +72,7 @@ internal sealed class PeerEvidenceReader(PeerDatabase database, WitnessOptions o
     }
 
     /// <summary>Returns why the marker proves that the peer's row was rolled back, or null.</summary>
-    private static string? FindRollback(StorageWitness? marker, StorageMark stored)
+    public static string? FindRollback(StorageWitness? marker, StorageMark stored)
     {
         if (marker is null)
             return null;

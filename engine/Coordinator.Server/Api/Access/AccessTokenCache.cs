@@ -39,6 +39,9 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     private readonly InvalidTokenThrottle _wrong = new(time);
     private long _lastReceivedAt;
 
+    /// <summary>Whether a local replica can find tokens without a quorum.</summary>
+    public bool HasReplica => tokens.HasReplica;
+
     public static string NewToken() => Prefix + Convert.ToBase64String(RandomNumberGenerator.GetBytes(SecretBytes))
         .TrimEnd('=').Replace('+', '-').Replace('/', '_');
 

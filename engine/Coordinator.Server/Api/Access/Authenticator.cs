@@ -31,6 +31,9 @@ internal sealed class Authenticator(
         (Caller? caller, ErrorCode error, string message) = await AuthenticateAsync(context);
         if (caller is null)
         {
+            if (error == ErrorCode.NoQuorum && !tokens.HasReplica && options.StoredSnapshots is not null && StoredSnapshotSaver.Serves(context.Request))
+                message = StoredSnapshotSaver.TokenNotVerified;
+
             rejections.Note(new Caller(new Identity { Address = Caller.AddressOf(context) }), "Authentication", error);
             await ProblemDetailsWriter.WriteAsync(context, error, message);
             return;

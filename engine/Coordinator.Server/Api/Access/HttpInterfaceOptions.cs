@@ -61,6 +61,9 @@ public sealed class HttpInterfaceOptions
     /// <summary>The secret handling of <c>coordctl</c> when it serves its own requests, or null in a server.</summary>
     internal CoordctlOfflineSecretPolicy? Offline { get; init; }
 
+    /// <summary>The source of stale snapshots without a running peer, or null outside a dedicated server.</summary>
+    internal StoredSnapshotSaver? StoredSnapshots { get; set; }
+
     /// <summary>
     /// Gets or sets the prefixes of the configuration keys whose changes must be validated before they are applied. The
     /// application instances that use a key validate each write or deletion. If any instance rejects the change, the

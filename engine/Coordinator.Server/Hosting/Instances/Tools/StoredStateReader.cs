@@ -98,7 +98,7 @@ internal static class StoredStateReader
         {
             await using NpgsqlConnection connection = await source.OpenConnectionAsync(connecting);
             SurvivingDatabase? stored = await SurvivorReader.ReadInUseAsync(
-                $"database {connection.Database}", connection, verifiesAll: false, CancellationToken.None);
+                $"database {connection.Database}", connection, verifiesAll: false, group: null, CancellationToken.None);
             // Fail if any stored data is corrupt. If this method returned only the intact part of the state, the
             // application would not know that the state is stale.
             return stored?.Damaged is [var damaged, ..] ? throw new RecoveryException($"The stored settings cannot be read: {damaged.Why}") : stored;
