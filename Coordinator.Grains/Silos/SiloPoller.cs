@@ -72,7 +72,8 @@ internal sealed class SiloPoller(
             bool wasUnreachable = probes.PortOf(other) == PortProbeResult.Unreachable && !reports.IsReached(other);
             await ReportAsync(other, port, isLost: probe >= ProbesOfLostPoll, stopping);
 
-            // TCP would retransmit only after a delay as long as the outage, and never notices a dropped connection.
+            // Close stale connections instead of waiting for TCP. After an outage, TCP's next retransmission can take
+            // as long as the outage did. TCP can also take minutes to detect a connection that was silently dropped.
             bool acceptsButDoesNotRespond = port == PortProbeResult.Open && !response.IsCompletedSuccessfully;
             bool hasFailedAfterSeveralProbes = response.IsFaulted && probe >= ProbesOfLostPoll;
             bool hasStaleConnections = acceptsButDoesNotRespond && (wasUnreachable || hasFailedAfterSeveralProbes);

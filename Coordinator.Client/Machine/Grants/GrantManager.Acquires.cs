@@ -294,6 +294,8 @@ internal sealed partial class GrantManager
             return;
         }
 
+        // These results do not show whether the lock is free. ResolveAndRequeue repeats the request through the
+        // client-side queue, and Reacquire resends it without returning to that queue.
         bool isRepeatable = result.Outcome == Outcome.Cancelled
             || (result.Error == ErrorCode.LockAlreadyHeld && acquire.Upgrades is null);
         if (NeedsAnotherAttempt(acquire, result, isUnavailable, isRepeatable))
@@ -305,8 +307,7 @@ internal sealed partial class GrantManager
         // A retry can succeed if this client did not cause the cancellation, or if the request reached the cluster
         // before this client's own release or another of its try-acquire requests had ended. A retry can also succeed
         // after MakeRoomFor has released cached locks that counted toward a limit.
-        bool canRetrySucceed = isRepeatable && !isUnavailable;
-        if ((canRetrySucceed && ShouldReacquire(acquire, result)) || MakeRoomFor(acquire, result))
+        if ((isRepeatable && ShouldReacquire(acquire, result)) || MakeRoomFor(acquire, result))
         {
             Reacquire(acquire);
             return;

@@ -102,9 +102,9 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
     }
 
     /// <summary>
-    /// Returns whether other requests can overtake <paramref name="waiter"/>. Only a multi-lock request that is not
-    /// currently reserving its locks can be overtaken. If an earlier caller of this client blocks the waiter, every
-    /// caller can overtake the waiter, because the client cannot identify which task a request comes from.
+    /// Returns whether other requests can overtake <paramref name="waiter"/>. Only a multi-lock request can be
+    /// overtaken, and only while it is not reserving its locks or an earlier caller of this client blocks it. In the
+    /// second case, every caller can overtake it, because the client cannot identify which task a request comes from.
     /// </summary>
     public bool CanBePassed(AcquireOperation waiter)
     {

@@ -2,7 +2,7 @@ using Coordinator.Client.Settings.Values;
 
 namespace Coordinator.Client.Settings.Flags;
 
-/// <summary>Recognizes the definitions that "coordctl config put" stores only to turn off another source's flag.</summary>
+/// <summary>Recognizes the definitions that "coordctl config put" stores only to turn off a flag.</summary>
 internal static class FeatureFlagPlaceholder
 {
     /// <summary>The content type of a disabled definition that stands in for FeatureManagement/ID.</summary>

@@ -101,6 +101,9 @@ internal static class SnapshotChunkStore
             return await command.ExecuteNonQueryAsync() == DeleteBatchSize;
     }
 
+    /// <summary>Reads and verifies a snapshot, and decompresses it if necessary.</summary>
+    /// <returns>The snapshot. Peers in this process that load equal snapshots can share the array.</returns>
+    /// <exception cref="CorruptRowException">A chunk is missing or damaged, or the totals are wrong.</exception>
     public static async Task<ReadOnlyMemory<byte>> ReadAsync(
         NpgsqlConnection connection, PeerKey key, SnapshotPointer pointer)
     {
@@ -114,7 +117,8 @@ internal static class SnapshotChunkStore
         command.Add(key.Group).Add(key.Peer.Value).Add(pointer.Epoch).Add(pointer.Id);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         SnapshotBuffer? buffer = null;
-        byte[]? decoded = null;
+        bool isCompressed = false;
+        byte[] decoded = [];
         byte[] bytes = [];
         long read = 0;
         int next = 0;
@@ -133,16 +137,20 @@ internal static class SnapshotChunkStore
 
             ReadOnlySpan<byte> row = bytes.AsSpan(0, length);
             if (chunk == 0 && SnapshotChunkCodec.IsCompressed(row))
+            {
+                isCompressed = true;
                 decoded = new byte[SnapshotPointer.ChunkBytes];
+            }
 
             // The checksum of the peer's row covers pointer.Bytes and pointer.Chunks, so it is safe to allocate.
-            buffer ??= Buffers.Open(key.Group, pointer.Index, decoded is null ? pointer.Bytes : SnapshotChunkCodec.MaxBytesOf(pointer.Chunks));
+            buffer ??= Buffers.Open(key.Group, pointer.Index, isCompressed ? SnapshotChunkCodec.MaxBytesOf(pointer.Chunks) : pointer.Bytes);
             read += length;
 
-            // The last row of a compressed snapshot contains only a checksum.
-            if (decoded is null && read <= pointer.Bytes)
+            // Excess rows are skipped here and reported after the loop. The last row of a compressed snapshot contains
+            // only a checksum for earlier versions, so it is skipped too.
+            if (!isCompressed && read <= pointer.Bytes)
                 buffer.Append(row);
-            else if (decoded is not null && chunk < pointer.Chunks - 1)
+            else if (isCompressed && chunk < pointer.Chunks - 1)
                 buffer.Append(SnapshotChunkCodec.Decode(row, decoded) is { IsEmpty: false } data ? data : throw Damaged(key, pointer, chunk, "invalid data"));
         }
 
