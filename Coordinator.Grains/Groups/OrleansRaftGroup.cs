@@ -99,9 +99,17 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
     /// <summary>Starts hosting a peer for its grain, or for the <see cref="PeerHandover"/>.</summary>
     public HostedPeer StartHosting(PeerKey key, Action<string> leave, Action<SiloAddress> move)
     {
+        var hosted = new HostedPeer(this, _storage, key, leave, move, _log);
+
+        // Other silos can activate grains here until they learn of the stop. Only an application's silo needs the peer.
+        if (_grains.IsStopping && Options.OwnsMembership)
+        {
+            hosted.Skip();
+            return hosted;
+        }
+
         // An earlier activation of the peer may still be stopping. That is safe, because the new activation increments
         // the epoch, which makes the earlier activation's writes fail.
-        var hosted = new HostedPeer(this, _storage, key, leave, move, _log);
         HostedPeer? replaced;
         lock (_publishing)
             (replaced, _hostedPeers[key.Peer]) = (FindHosted(key.Peer), hosted);

@@ -70,6 +70,13 @@ internal sealed class HostedPeer : IAsyncDisposable
     /// </summary>
     public void Start() => _start.Start(TaskScheduler.Default);
 
+    /// <summary>Ends the peer before it activates its storage. Call this method instead of <see cref="Start"/>.</summary>
+    public void Skip()
+    {
+        _stopping.Cancel();
+        Start();
+    }
+
     /// <summary>
     /// Queues a message. Returns <see langword="false"/> and drops the message if the peer is not running or its inbox
     /// is full.
@@ -144,6 +151,7 @@ internal sealed class HostedPeer : IAsyncDisposable
         PeerDatabase? database = null;
         try
         {
+            _stopping.Token.ThrowIfCancellationRequested();
             if (_group.Tombstones.LeftOf(Key) is { } left && left > TimeSpan.Zero)
                 await Task.Delay(left, _group.Time, _stopping.Token);
             database = await _storage.OpenDatabaseAsync(Key, _stopping.Token);
