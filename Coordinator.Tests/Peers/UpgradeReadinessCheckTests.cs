@@ -64,11 +64,33 @@ public sealed class UpgradeReadinessCheckTests
         Assert.Equal(asked, ClusterCommands.LevelToConfirm(
             [Info(0, level, possible), Info(1, level + 1, level + 1)]));
 
+    [Fact]
+    public void A_server_that_has_not_reported_blocks_an_upgrade_and_differs_from_an_old_server()
+    {
+        RemoteSiloStatusCache others = CreateOthers();
+        others.Update("b", new SiloFacts(), []);
+
+        Assert.Equal([new("b", 0), new("c", 0, HasReported: false)], others.SupportedLevels());
+        Assert.NotNull(UpgradeReadinessCheck.GetRejectionReason(FeatureLevels.Known, [others.SupportedLevels()[1]], []));
+    }
+
     private static GroupInfo Info(int group, int level, int possible) =>
         new() { Group = group, Peers = [], FeatureLevel = level, PossibleFeatureLevel = possible };
 
     /// <summary>Creates a view of group 1, with leader peer 1 on silo b and peer 2 on silo c.</summary>
     private static GroupStatusView Group(int possible, int level = FeatureLevels.Known, bool unresponsive = false, string state = "leader")
+    {
+        RemoteSiloStatusCache others = CreateOthers();
+        GroupFact leader = Fact(1, state, level);
+        (leader.LeaderPeerId, leader.PossibleLevel) = (state == "leader" ? 1 : 0, possible);
+        leader.Members.Add(new MemberFact { PeerId = 1, StorageId = leader.StorageId, Silo = "b", Voter = true });
+        leader.Members.Add(new MemberFact { PeerId = 2, StorageId = StorageOf(2), Silo = "c", Voter = true });
+        others.Update("b", new SiloFacts(), [leader]);
+        others.Update("c", new SiloFacts(), unresponsive ? [] : [Fact(2, "follower", level)]);
+        return GroupStatusView.Of(1, [], others);
+    }
+
+    private static RemoteSiloStatusCache CreateOthers()
     {
         ClusterTransport transport = new()
         {
@@ -78,14 +100,7 @@ public sealed class UpgradeReadinessCheckTests
             Tell = _ => { },
             ClusterKnown = _ => { },
         };
-        var others = new RemoteSiloStatusCache("a", [new ClusterMember("a", ""), new ClusterMember("b", ""), new ClusterMember("c", "")], group: 1, transport);
-        GroupFact leader = Fact(1, state, level);
-        (leader.LeaderPeerId, leader.PossibleLevel) = (state == "leader" ? 1 : 0, possible);
-        leader.Members.Add(new MemberFact { PeerId = 1, StorageId = leader.StorageId, Silo = "b", Voter = true });
-        leader.Members.Add(new MemberFact { PeerId = 2, StorageId = StorageOf(2), Silo = "c", Voter = true });
-        others.Update("b", new SiloFacts(), [leader]);
-        others.Update("c", new SiloFacts(), unresponsive ? [] : [Fact(2, "follower", level)]);
-        return GroupStatusView.Of(1, [], others);
+        return new RemoteSiloStatusCache("a", [new ClusterMember("a", ""), new ClusterMember("b", ""), new ClusterMember("c", "")], group: 1, transport);
     }
 
     private static GroupFact Fact(long peer, string state, int level) =>

@@ -4,7 +4,8 @@ namespace Coordinator.Peers;
 
 /// <summary>The feature level that a silo supports.</summary>
 /// <param name="Level">The highest supported feature level, or 0 for an older version that does not report it.</param>
-internal readonly record struct SiloFeatureLevel(string Silo, int Level);
+/// <param name="HasReported">Whether the silo has sent a status. The level is 0 until then.</param>
+internal readonly record struct SiloFeatureLevel(string Silo, int Level, bool HasReported = true);
 
 /// <summary>Checks whether the whole cluster is ready for a feature level upgrade (safety rule 25).</summary>
 /// <remarks>

@@ -79,7 +79,11 @@ internal sealed class RemoteSiloStatusCache(
 
     /// <summary>Returns the feature level that each reachable silo supports.</summary>
     public IReadOnlyList<SiloFeatureLevel> SupportedLevels() =>
-        [.. Ids.Where(IsUp).Select(silo => new SiloFeatureLevel(silo, _facts.GetValueOrDefault(silo).SupportedLevel))];
+    [
+        .. Ids.Where(IsUp).Select(silo => _facts.TryGetValue(silo, out ReportedFacts reported)
+            ? new SiloFeatureLevel(silo, reported.SupportedLevel)
+            : new SiloFeatureLevel(silo, Level: 0, HasReported: false)),
+    ];
 
     /// <inheritdoc cref="IPeerHost.GetSecretKeys"/>
     public IReadOnlyList<SiloEncryptionKeyId> SecretKeys() =>

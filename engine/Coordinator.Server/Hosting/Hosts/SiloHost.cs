@@ -62,7 +62,8 @@ internal abstract class SiloHost : IAsyncDisposable
     /// <summary>Returns the names of the other members that do not support the cluster's feature level.</summary>
     public virtual IReadOnlyList<string> FindOutdatedInstances()
     {
-        IReadOnlyList<SiloFeatureLevel> others = Groups.Count == 0 ? [] : Groups[0].Host.GetSupportedLevels();
+        SiloFeatureLevel[] others = Groups.Count == 0 ? [] : [.. Groups[0].Host.GetSupportedLevels().Where(other => other.HasReported)];
+
         // Reading the level visits every group, and only an earlier version can be outdated.
         if (others.All(other => other.Level >= FeatureLevels.Known))
             return [];
