@@ -82,7 +82,7 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
             await _app.StartAsync("{}", builder => builder.Services.AddSingleton<IFeatureFilterMetadata>(_ => new OwnFilter()));
         await UntilAsync(async () => !(await _app.RunAsync("flag", "list", "--prefix", _app.Prod)).Error.Contains("unverified", StringComparison.Ordinal));
 
-        foreach (string name in new[] { "Microsoft.Targetting", "microsoft.precentage", "Microsoft.TimeWindo" })
+        foreach (string name in new[] { "Microsoft.Targetting", "microsoft.precentage", "Microsoft.TimeWindo", "Microsoft.TimeWindows" })
             Assert.Contains("name must be", await RejectionOfAsync(name), StringComparison.Ordinal);
         foreach (string name in new[] { "Microsoft.Own", "Microsoft.TargetingV2" })
             Assert.DoesNotContain("name must be", await RejectionOfAsync(name), StringComparison.Ordinal);

@@ -84,7 +84,7 @@ public static class CoordinatorHealthChecksBuilderExtensions
     /// </summary>
     /// <remarks>
     /// The check also reports a run that outlasts its time limit, and a job that this instance cannot register or
-    /// start. Disabled jobs are ignored, and paused jobs are never overdue. See
+    /// start. Disabled jobs are ignored, and paused jobs are never reported as overdue or failed. See
     /// <see cref="ScheduledJobOptions.SucceedsWithin"/>.
     /// </remarks>
     /// <param name="builder">The health checks builder.</param>

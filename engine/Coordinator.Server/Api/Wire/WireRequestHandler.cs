@@ -115,7 +115,7 @@ internal sealed class WireRequestHandler(
             if (gateway.QueueEarly(frame, caller, request.Token) is { } turn)
             {
                 // A client that disconnects abandons up to thousands of queued requests, so avoid the exceptions.
-#pragma warning disable COORD101 // The gateway of a dedicated thread never queues a request.
+#pragma warning disable COORD101 // The gateway of a dedicated thread never queues a request early.
                 await turn.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 #pragma warning restore COORD101
                 if (turn.IsCanceled)

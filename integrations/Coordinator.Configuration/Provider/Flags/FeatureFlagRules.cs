@@ -106,12 +106,14 @@ internal sealed partial class FeatureFlagRules(IReadOnlyCollection<string>? cust
         return filter.StartsWith(Vendor, StringComparison.OrdinalIgnoreCase) && !customFilters.Contains(filter, StringComparer.OrdinalIgnoreCase);
     }
 
-    /// <summary>Returns whether two names differ in only one short part. An added suffix such as V2 is no typo.</summary>
+    /// <summary>Returns whether two names differ in only one short part. A suffix such as V2 is no typo.</summary>
     private static bool IsTypoOf(string name, string expected)
     {
         int start = name.AsSpan().CommonPrefixLength(expected);
-        if (start < Vendor.Length || start == expected.Length)
+        if (start < Vendor.Length)
             return false;
+        if (start == expected.Length)
+            return name[start..] is [var added] && char.IsLetter(added);
 
         int end = name[start..].Reverse().Zip(expected[start..].Reverse()).TakeWhile(pair => pair.First == pair.Second).Count();
         return Math.Max(name.Length, expected.Length) - start - end <= MaxTypoLength;
