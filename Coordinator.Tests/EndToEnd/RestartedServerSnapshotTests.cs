@@ -33,6 +33,8 @@ public sealed class RestartedServerSnapshotTests(RunningCluster cluster, Postgre
         await AssertRestoresAsync(home, "one.snapshot");
         CoordctlResult all = await SaveAsync(home, TokenOf(home), Path.Combine(home.Folder, "all"), "--all");
         Assert.True(all.Code == 0, all.Error);
+        CoordctlResult unverified = await SaveAsync(home, AccessTokenCache.NewToken(), Path.Combine(home.Folder, "unverified"), "--all");
+        Assert.Contains("Use its operator token", unverified.Error, StringComparison.Ordinal);
 
         await ExecuteAsync(home.ConnectAsync, "UPDATE coordinator.snapshot_chunk SET checksum = ~checksum");
         await AssertNotSavedAsync(home, "checksum");
@@ -106,10 +108,11 @@ public sealed class RestartedServerSnapshotTests(RunningCluster cluster, Postgre
         string path = Path.Combine(home.Folder, name);
         CoordctlResult anonymous = await new CoordctlRunner($"{home.Address}").AskAsync(["snapshot", "save", path, "--allow-stale", .. options]);
         CoordctlResult unverified = await SaveAsync(home, AccessTokenCache.NewToken(), path, options);
+        CoordctlResult current = await RunAsync(home, TokenOf(home), ["snapshot", "save", path, .. options]);
         CoordctlResult saved = await SaveAsync(home, TokenOf(home), path, options);
         Assert.True(saved.Code == 0, saved.Error);
-        Assert.Matches("Unauthenticated|PermissionDenied", anonymous.Error);
-        Assert.Contains("Use its operator token", unverified.Error, StringComparison.Ordinal);
+        Assert.All([anonymous, unverified], other => Assert.Contains("Use its operator token", other.Error, StringComparison.Ordinal));
+        Assert.Contains("pass --allow-stale", current.Error, StringComparison.Ordinal);
 
         using TestSiloFolder target = new();
         await using SiloProcess restored = SiloProcess.Start(target, "--restore", path);
@@ -128,8 +131,10 @@ public sealed class RestartedServerSnapshotTests(RunningCluster cluster, Postgre
     }
 
     private static Task<CoordctlResult> SaveAsync(TestSiloFolder home, string token, string path, params string[] options) =>
-        new CoordctlRunner($"{home.Address}") { Variables = new Dictionary<string, string> { ["COORDINATOR_TOKEN"] = token } }
-            .RunAsync(["snapshot", "save", path, "--allow-stale", .. options]);
+        RunAsync(home, token, ["snapshot", "save", path, "--allow-stale", .. options]);
+
+    private static Task<CoordctlResult> RunAsync(TestSiloFolder home, string token, string[] words) =>
+        new CoordctlRunner($"{home.Address}") { Variables = new Dictionary<string, string> { ["COORDINATOR_TOKEN"] = token } }.RunAsync(words);
 
     private static string TokenOf(TestSiloFolder home) => File.ReadAllText(OperatorTokenFile.PathIn(home.DataFolder)).Trim();
 

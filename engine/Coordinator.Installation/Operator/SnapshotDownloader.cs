@@ -94,7 +94,9 @@ internal sealed class SnapshotDownloader : IDisposable
                 {
                     string problem = await response.Content.ReadAsStringAsync(silence.Token);
                     string reason = ReasonOf(problem) ?? response.StatusCode.ToString();
-                    string advice = reason.StartsWith("NoQuorum:", StringComparison.Ordinal) ? AdviceWithoutQuorum : "";
+                    // A server without a quorum can stay in its startup indefinitely.
+                    bool lacksQuorum = reason.StartsWith("NoQuorum:", StringComparison.Ordinal) || FindGroupCount(response) is not null;
+                    string advice = lacksQuorum ? AdviceWithoutQuorum : "";
                     throw new StartupException(ExitCode.Failed, $"{from} rejected the request: {reason} {advice}".TrimEnd());
                 }
                 await Task.Delay(RetryDelay, silence.Token);

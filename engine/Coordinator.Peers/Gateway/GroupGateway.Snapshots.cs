@@ -87,13 +87,17 @@ public partial class GroupGateway
         return latest is null ? null : new ServingPeer.Local(latest);
     }
 
-    private SavedGroup GetNotLocalReason(RequestOrigin origin) =>
-        _others is not null && _peers.Count == 0
-            ? Unsaved(ErrorCode.NotLeader,
-                $"This instance cannot save a snapshot of group {_group} because it has no store of that group. Use the primary instance.")
-        : _others?.LeadersSilo(LocalStatus()) is not null
-            ? Unsaved(ErrorCode.NotLeader, $"This server's peer of group {_group} is still catching up. Use another server.")
-        : Unsaved(NoLeaderCodeFor(origin), NoLeaderText);
+    private SavedGroup GetNotLocalReason(RequestOrigin origin)
+    {
+        bool isLeaderElsewhere = _others?.LeadersSilo(LocalStatus()) is not null;
+        if (!isLeaderElsewhere)
+            return Unsaved(NoLeaderCodeFor(origin), NoLeaderText);
+
+        string reason = _peers.Count == 0
+            ? $"This instance cannot save a snapshot of group {_group} because it has no store of that group. Use the primary instance."
+            : $"This server's peer of group {_group} is still catching up. Use another server.";
+        return Unsaved(ErrorCode.NotLeader, reason);
+    }
 
     private async Task ReleaseAfterAsync(AwaitableSnapshotRequest asked)
     {

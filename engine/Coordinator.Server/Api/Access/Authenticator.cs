@@ -31,8 +31,10 @@ internal sealed class Authenticator(
         (Caller? caller, ErrorCode error, string message) = await AuthenticateAsync(context);
         if (caller is null)
         {
-            if (error == ErrorCode.NoQuorum && !tokens.HasReplica && options.StoredSnapshots is not null && StoredSnapshotSaver.Serves(context.Request))
-                message = StoredSnapshotSaver.TokenNotVerified;
+            // "snapshot save --all" reads the status first.
+            bool isForOperators = StoredSnapshotSaver.Serves(context.Request) || context.Request.Path == "/v1/status";
+            if (error == ErrorCode.NoQuorum && !tokens.HasReplica && options.StoredSnapshots is not null && isForOperators)
+                message = StoredSnapshotSaver.OperatorRequired;
 
             rejections.Note(new Caller(new Identity { Address = Caller.AddressOf(context) }), "Authentication", error);
             await ProblemDetailsWriter.WriteAsync(context, error, message);

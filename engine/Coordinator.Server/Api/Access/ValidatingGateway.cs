@@ -446,21 +446,23 @@ internal sealed class ValidatingGateway(
         new GroupRoute(group, caller.WriteRejection ?? GroupRules.Check(group, Groups)),
         async gateway =>
         {
-            SavedGroup Reject(QueryAnswer denial) => new(RecordRejection(caller, "Snapshot", denial.Error), MessageOf(caller, denial), null);
-
-            // Without a replica and a quorum, only the stored state has an access policy.
             StoredSnapshotSaver? stored = allowsStale && !gateway.HasReplica ? options.StoredSnapshots : null;
-            if (stored is null || gateway.HasQuorum)
+            bool hasPolicy = stored is null || gateway.HasQuorum;
+            if (hasPolicy)
             {
                 QueryAnswer? rejection = await (allowsStale
                     ? gateway.CheckAccessAsync(caller.Identity, Permission.Administer, isSerializable: true, abandoned)
                     : gateway.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned));
                 if (rejection is not null)
-                    return Reject(rejection);
+                    return new SavedGroup(RecordRejection(caller, "Snapshot", rejection.Error), MessageOf(caller, rejection), null);
+            }
+            else if (!caller.Identity.Operator)
+            {
+                return new SavedGroup(RecordRejection(caller, "Snapshot", ErrorCode.PermissionDenied), StoredSnapshotSaver.OperatorRequired, null);
             }
 
             if (stored is not null)
-                return await stored.SaveAsync(gateway, caller.Identity, Reject);
+                return await stored.SaveAsync(gateway);
 
             return await (allowsStale ? gateway.SaveStaleAsync(group, abandoned) : gateway.SaveAsync(group, abandoned));
         },
