@@ -70,7 +70,7 @@ internal sealed class HostedPeer : IAsyncDisposable
     /// </summary>
     public void Start() => _start.Start(TaskScheduler.Default);
 
-    /// <summary>Ends the peer before it activates its storage. Call this method instead of <see cref="Start"/>.</summary>
+    /// <summary>Ends the peer before it activates its storage. Call this instead of <see cref="Start"/>.</summary>
     public void Skip()
     {
         _stopping.Cancel();
