@@ -281,13 +281,16 @@ internal sealed partial class GrantManager
             return;
         }
 
+        // At the limit on waiters or reentries, the request is resent, or waits for this client's earlier requests.
         if (acquire.Cancel is null && CanWait(acquire) && IsOverLimit(acquire, result))
         {
-            WaitForCapacity(acquire, result.Error);
+            RetryAfterLimit(acquire, result.Error);
             return;
         }
 
         bool isUnavailable = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired || IsOverLimit(acquire, result);
+
+        // A probe was sent without its wait, because all wait slots were in use. It now waits for a slot.
         if (acquire.IsProbe && CanWait(acquire) && (isUnavailable || result.Error == ErrorCode.GrantsHeldBack))
         {
             ResolveAndRequeue(acquire);

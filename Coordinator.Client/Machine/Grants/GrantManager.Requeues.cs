@@ -18,7 +18,7 @@ internal sealed partial class GrantManager
     private static bool IsOverLimit(AcquireOperation acquire, CommandResult result) =>
         result.Error == ErrorCode.TooManyWaiters || (result.Error == ErrorCode.TooManyReentries && !acquire.Request.MayHoldAlready);
 
-    private void WaitForCapacity(AcquireOperation acquire, ErrorCode error)
+    private void RetryAfterLimit(AcquireOperation acquire, ErrorCode error)
     {
         if ((acquire.Request.IsCounted || error == ErrorCode.TooManyReentries) && acquire.Queues is [{ OccupantCount: > 1 } queue])
         {
