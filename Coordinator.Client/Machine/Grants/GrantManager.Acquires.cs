@@ -281,7 +281,8 @@ internal sealed partial class GrantManager
             return;
         }
 
-        // At the limit on waiters or reentries, the request is resent, or waits for this client's earlier requests.
+        // The limit on waiters or reentries was reached. If this client's other requests count toward the limit, the
+        // request waits for them in the client-side queue. Otherwise, the client resends the request.
         if (acquire.Cancel is null && CanWait(acquire) && IsOverLimit(acquire, result))
         {
             RetryAfterLimit(acquire, result.Error);

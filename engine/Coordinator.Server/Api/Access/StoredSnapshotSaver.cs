@@ -15,8 +15,8 @@ namespace Coordinator.Server.Access;
 internal sealed class StoredSnapshotSaver(Func<int, IReadOnlyCollection<long>, Task<CoordinationState>> read)
 {
     /// <summary>
-    /// The error for any other caller. Reading the stored tokens and policy would let an unauthorized caller load the
-    /// whole state, and thereby keep the operator from saving it.
+    /// The error for a caller other than the operator. Reading the stored tokens and policy would let an unauthorized
+    /// caller load the whole state, and thereby keep the operator from saving it.
     /// </summary>
     public const string OperatorRequired =
         "This server cannot check your permissions, because it has no quorum and has not loaded its data. Use its operator token.";

@@ -105,8 +105,11 @@ internal static class FeatureFlagWriteAdvisor
     private static string? AdviseOnPlaceholder(FeatureFlagInventory flags, ConfigEntry written)
     {
         const string Suffix = $"/{FeatureFlagList.Enabled}";
+        if (!written.Key.EndsWith(Suffix, StringComparison.OrdinalIgnoreCase))
+            return null;
+
         bool turnsOff = bool.TryParse(TextDecoder.Decode(written.Value.ToArray()), out bool isOn) && !isOn;
-        if (turnsOff || !written.Key.EndsWith(Suffix, StringComparison.OrdinalIgnoreCase))
+        if (turnsOff)
             return null;
 
         string key = written.Key[..^Suffix.Length];
