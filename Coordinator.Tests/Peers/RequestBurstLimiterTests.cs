@@ -177,9 +177,10 @@ public sealed class RequestBurstLimiterTests
         await SingleThreadContext.RunAsync("connection", () => Task.WhenAll(Enumerable.Range(0, 5 * RequestBurstLimiter.MinLimit).Select(_ => queue.RunAsync(
             session: 1,
             canWait: false,
-            async hasLeader =>
+            request: threads,
+            static async (names, hasLeader, _) =>
             {
-                threads.Add(Thread.CurrentThread.Name);
+                names.Add(Thread.CurrentThread.Name);
                 await Task.Yield();
                 return hasLeader;
             },
@@ -191,7 +192,7 @@ public sealed class RequestBurstLimiterTests
     private void SendOpen(int count, bool canWait)
     {
         for (int i = 0; i < count; i++)
-            _ = _queue.RunAsync(1, canWait, _ => new TaskCompletionSource<bool>().Task, CancellationToken.None);
+            _ = _queue.RunAsync(1, canWait, request: new TaskCompletionSource<bool>(), static (response, _, _) => response.Task, CancellationToken.None);
     }
 
     private Task<bool>[] Send(long session, int count, int first = 0, CancellationToken abandoned = default) =>
@@ -199,9 +200,10 @@ public sealed class RequestBurstLimiterTests
         .. Enumerable.Range(first, count).Select(number => _queue.RunAsync(
             session,
             canWait: false,
-            hasLeader =>
+            request: number,
+            (request, hasLeader, _) =>
             {
-                _started.Enqueue(number);
+                _started.Enqueue(request);
                 return Task.FromResult(hasLeader);
             },
             abandoned)),

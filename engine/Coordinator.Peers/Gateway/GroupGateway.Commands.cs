@@ -33,9 +33,13 @@ public partial class GroupGateway
         return bursts.RunAsync(
             RequestBurstLimiter.SessionOf(command),
             canWait: command.AcquireLock is { WaitUs: not 0 },
-            hasLeader => hasLeader ? ExecuteUnqueuedAsync(command, abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText)),
+            (Gateway: this, Command: command),
+            static (request, hasLeader, abandoned) => request.Gateway.ExecuteOrRejectAsync(request.Command, hasLeader, abandoned),
             abandoned);
     }
+
+    private Task<CommandAnswer> ExecuteOrRejectAsync(Command command, bool hasLeader, CancellationToken abandoned) =>
+        hasLeader ? ExecuteUnqueuedAsync(command, abandoned) : Task.FromResult(Rejected(NoLeaderCode, NoLeaderText));
 
     /// <summary>Repeats a write that outpaces snapshots, because its caller has no request ID for a retry.</summary>
     private Task<CommandAnswer> ExecuteAfterBacklogAsync(Command command, CancellationToken abandoned) =>

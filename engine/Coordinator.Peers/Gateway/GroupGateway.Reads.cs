@@ -15,11 +15,14 @@ public partial class GroupGateway
         return bursts.RunAsync(
             RequestBurstLimiter.Queries,
             canWait: false,
-            hasLeader => hasLeader
-                ? QueryUnqueuedAsync(query, abandoned)
-                : Task.FromResult(new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCode, Message = NoLeaderText }),
+            (Gateway: this, Query: query),
+            static (request, hasLeader, abandoned) => request.Gateway.QueryOrRejectAsync(request.Query, hasLeader, abandoned),
             abandoned);
     }
+
+    private Task<QueryAnswer> QueryOrRejectAsync(Query query, bool hasLeader, CancellationToken abandoned) => hasLeader
+        ? QueryUnqueuedAsync(query, abandoned)
+        : Task.FromResult(new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCode, Message = NoLeaderText });
 
     /// <summary>Makes the smallest read that needs the leader and a quorum, and returns whether they exist.</summary>
     internal async Task<bool> ReachLeaderAsync()

@@ -70,8 +70,10 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
 
     /// <summary>Executes a request when it is its turn.</summary>
     /// <param name="canWait">Whether the request can wait for a lock.</param>
+    /// <param name="request">The first argument of <paramref name="execute"/>, which then needs no closure.</param>
     /// <param name="execute">Receives <see langword="false"/> if the request must fail for lack of a leader.</param>
-    public async Task<T> RunAsync<T>(long session, bool canWait, Func<bool, Task<T>> execute, CancellationToken abandoned)
+    public async Task<T> RunAsync<TRequest, T>(
+        long session, bool canWait, TRequest request, Func<TRequest, bool, CancellationToken, Task<T>> execute, CancellationToken abandoned)
     {
         bool hasLeader = true;
         if (_givenTurn.Limiter == this)
@@ -87,7 +89,7 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
         Open(canWait);
         try
         {
-            return await execute(hasLeader);
+            return await execute(request, hasLeader, abandoned);
         }
         finally
         {
