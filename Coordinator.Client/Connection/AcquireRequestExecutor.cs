@@ -28,13 +28,15 @@ internal static class AcquireRequestExecutor
         request = request with { RejectsDeadlock = request.RejectsDeadlock ?? groups.Options.RejectDeadlocks };
         GroupRoutingKey scope = GroupRoutingKey.Of(request.Names);
         TimeSpan start = groups.Clock.Now().Monotonic;
+        TimeSpan attemptStart = start;
         TimeSpan remaining = wait;
         for (int grants = 1; ; grants++)
         {
             CallResult completion;
             try
             {
-                completion = await groups.RunAsync(new AcquireOperation(request, remaining), scope, cancellationToken).ConfigureAwait(false);
+                AcquireOperation acquire = new(request, remaining) { CalledAt = attemptStart };
+                completion = await groups.RunAsync(acquire, scope, cancellationToken).ConfigureAwait(false);
             }
             // The request passed the client's validation. If a server still reports it as invalid, that server runs an
             // older version that does not support the requested option.
@@ -60,7 +62,9 @@ internal static class AcquireRequestExecutor
                 throw new CoordinatorTimeoutException(
                     $"'{request.Names[0]}' was granted {grants} times, but each grant was lost before the client could return it. Increase SessionTtl.");
             }
-            TimeSpan left = wait - (groups.Clock.Now().Monotonic - start);
+
+            attemptStart = groups.Clock.Now().Monotonic;
+            TimeSpan left = wait - (attemptStart - start);
             remaining = wait == Timeout.InfiniteTimeSpan ? wait : left > TimeSpan.Zero ? left : TimeSpan.Zero;
         }
     }

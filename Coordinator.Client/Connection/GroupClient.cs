@@ -22,9 +22,12 @@ internal sealed class GroupClient : IAsyncDisposable
         _localServer = groups.Options.LocalServer;
         _maxOpenCalls = groups.Options.MaxOpenRequests;
         _platform = groups.Options.Platform;
-        Loop = new ClientLoop(groups, group, groups.Clock);
+        Clock = groups.Clock;
+        Loop = new ClientLoop(groups, group, Clock);
         Loop.Start();
     }
+
+    public ClientClock Clock { get; }
 
     public ClientLoop Loop { get; }
 

@@ -93,8 +93,8 @@ public class ReaderWriterLockHandle : HoldingHandle
     {
         AcquireRequestExecutor.CheckWait(wait);
         ThrowIfReleased();
-        CallResult completion =
-            await Runtime.RunAsync(new AcquireOperation(Holding, wait), cancellationToken).ConfigureAwait(false);
+        AcquireOperation upgrade = new(Holding, wait) { CalledAt = Runtime.Clock.Now().Monotonic };
+        CallResult completion = await Runtime.RunAsync(upgrade, cancellationToken).ConfigureAwait(false);
         return completion is CallResult.Acquired;
     }
 

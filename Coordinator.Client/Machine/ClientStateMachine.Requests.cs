@@ -129,7 +129,7 @@ internal sealed partial class ClientStateMachine
             return;
 
         if (operation.Caller is not null && _clock.Monotonic >= operation.Deadline)
-            Abandon(operation, $"{DescribeTimeout(operation)} {_connection.Problem}".TrimEnd());
+            TimeOut(operation);
         if (_operations.Contains(operation) && _operations.ResendIfDue(operation))
         {
             // The server responds to other requests but not to this one. It might have lost contact with the quorum, so
@@ -139,9 +139,28 @@ internal sealed partial class ClientStateMachine
         }
     }
 
-    private string DescribeTimeout(ClientOperation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
-        ? $"\"{acquire.Request.Names[0]}\" was not acquired because the cluster did not respond before the wait timed out."
-        : $"The cluster did not respond within {DurationFormat.Of(_options.RequestTimeout)}.";
+    private void TimeOut(ClientOperation operation)
+    {
+        if (operation is not AcquireOperation acquire || _clock.Monotonic < acquire.WaitEnd)
+        {
+            Abandon(operation, WithProblem($"The cluster did not respond within {DurationFormat.Of(_options.RequestTimeout)}."));
+            return;
+        }
+
+        string failure = $"\"{acquire.Request.Names[0]}\" was not acquired because";
+        bool isBehindOwnRequests = _connection.IsServing && _operations.Unsent.IsDeferred(acquire);
+        if (!isBehindOwnRequests)
+        {
+            Abandon(acquire, WithProblem($"{failure} the cluster did not respond before the wait timed out."));
+            return;
+        }
+
+        string message = $"{failure} the wait timed out behind this client's earlier requests. Request fewer locks at a time, or increase the wait.";
+        _callers.Complete(acquire, new CallResult.TimedOut(message, Rejection: null, IsConnected: true));
+        Withdraw(acquire);
+    }
+
+    private string WithProblem(string message) => $"{message} {_connection.Problem}".TrimEnd();
 
     private void Abandon(ClientOperation operation, string problem)
     {

@@ -88,7 +88,7 @@ internal sealed partial class ClientStateMachine
 
     private void RejectUnsent(CallResult.Rejected rejected)
     {
-        while (_operations.FirstUnsent is { } first)
+        while (_operations.Unsent.First is { } first)
             RejectUnsent(first, rejected);
     }
 
@@ -102,9 +102,9 @@ internal sealed partial class ClientStateMachine
 
     private void SendUnsent()
     {
-        while (_operations.FirstUnsent is { } operation && _sessions.Current is { Phase: SessionPhase.Open, Window.HasRoom: true } session)
+        while (_operations.Unsent.FindNext() is { } operation && _sessions.Current is { Phase: SessionPhase.Open, Window.HasRoom: true } session)
         {
-            _operations.Dequeue(operation);
+            UnsentCommandQueue.Remove(operation);
             if (operation is OpenSessionOperation)
             {
                 _callers.Complete(operation, new CallResult.Opened(session));
@@ -123,7 +123,7 @@ internal sealed partial class ClientStateMachine
         }
 
         // Unconfirmed releases occupy the request window, and can keep out the commands that would confirm them.
-        if (_operations.FirstUnsent is not null && _operations.Unconfirmed.NeedsRepetition)
+        if (_operations.Unsent.FindNext() is not null && _operations.Unconfirmed.NeedsRepetition)
             RepeatReleases();
     }
 

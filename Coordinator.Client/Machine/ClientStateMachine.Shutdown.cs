@@ -50,7 +50,7 @@ internal sealed partial class ClientStateMachine
             }
         }
 
-        while (_operations.FirstUnsent is { } unsent)
+        while (_operations.Unsent.First is { } unsent)
         {
             _callers.Complete(unsent, new CallResult.Stopped());
             _operations.Close(unsent);

@@ -62,6 +62,9 @@ internal sealed partial class ClientStateMachine
     /// <inheritdoc cref="PendingClientEffects.Take"/>
     public IReadOnlyList<ClientEffect> TakeEffects() => _effects.Take();
 
+    /// <inheritdoc cref="ClientStateMachineClock.BeginTurn"/>
+    public void BeginTurn(DualClockTimestamp now) => _clock.BeginTurn(now.Monotonic);
+
     public void Tick(DualClockTimestamp now)
     {
         Advance(now);

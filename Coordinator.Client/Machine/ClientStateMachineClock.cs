@@ -14,6 +14,9 @@ internal sealed class ClientStateMachineClock(ClientStateMachineOptions options,
     private TimeSpan _tickDue = TimeSpan.MaxValue;
     private TimeSpan _inTimeSince = TimeSpan.MinValue;
 
+    // The start of the client loop's current turn, during which the client sees no new data from the server.
+    private TimeSpan _turnStart = TimeSpan.MaxValue;
+
     public DualClockTimestamp Now { get; private set; } = now;
 
     public TimeSpan Monotonic => Now.Monotonic;
@@ -36,16 +39,25 @@ internal sealed class ClientStateMachineClock(ClientStateMachineOptions options,
         TimeSpan monotonic = Later(now.Monotonic, Monotonic);
         _lastStep = monotonic - Monotonic;
         Now = now with { Monotonic = monotonic };
-        if (_tickDue != TimeSpan.MaxValue && monotonic - _tickDue > options.MaxTickDelay)
+
+        TimeSpan expectedAt = Earlier(_tickDue, _turnStart);
+        if (expectedAt != TimeSpan.MaxValue && monotonic - expectedAt > options.MaxTickDelay)
             _inTimeSince = monotonic;
         _tickDue = TimeSpan.MaxValue;
     }
 
+    /// <summary>Records the start of a turn. A turn that takes long counts as a pause, as a late tick does.</summary>
+    public void BeginTurn(TimeSpan start) => _turnStart = start;
+
     /// <summary>Returns the reason for a loss if the process was paused just now, and otherwise null.</summary>
     public string? DescribePause(object subject, GuaranteedValidityPeriod lifetime) => ProcessPauseDescription.Of(subject, lifetime, _lastStep);
 
-    /// <summary>Records the time at which the next tick is requested.</summary>
-    public TimeSpan RequestTick(TimeSpan due) => _tickDue = due;
+    /// <summary>Records the time at which the next tick is requested, which ends the current turn.</summary>
+    public TimeSpan RequestTick(TimeSpan due)
+    {
+        _turnStart = TimeSpan.MaxValue;
+        return _tickDue = due;
+    }
 
     /// <summary>
     /// Decides whether to check deadlines against the wall clock. A deadline can pass earlier on the wall clock than on

@@ -320,7 +320,6 @@ public sealed class RetryTests
     [Fact]
     public void Acquire_requests_beyond_the_wait_limit_stay_within_the_request_window()
     {
-        const int Window = 960;
         _host.AcquireNow();
         for (int i = 0; i < 5_000; i++)
             _host.Submit(new AcquireOperation($"burst/{i}", TimeSpan.FromSeconds(30)));
@@ -328,7 +327,7 @@ public sealed class RetryTests
         // The server would reject further requests, and their IDs would be stale when the client retries them.
         Command[] sent = [.. _host.Sent.Select(frame => frame.Command)];
         Assert.Equal(_host.Options.MaxOpenRequests, sent.Count(command => command.AcquireLock.WaitUs > 0));
-        Assert.Equal(Window, sent.Count(command => command.AcquireLock.WaitUs == 0));
+        Assert.Equal(UnsentCommandQueue.MaxOpenProbes, sent.Count(command => command.AcquireLock.WaitUs == 0));
     }
 
     [Fact]

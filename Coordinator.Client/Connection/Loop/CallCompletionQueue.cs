@@ -10,7 +10,7 @@ namespace Coordinator.Client.Connection;
 /// <remarks>Invariant: failures keep their order, and a success never waits for a later turn.</remarks>
 internal sealed class CallCompletionQueue
 {
-    private const int BatchSize = 128;
+    private const int BatchSize = 64;
 
     private readonly Queue<(PendingCall Call, CallResult Result)> _delayedFailures = new();
     private List<(PendingCall Call, CallResult Result)>? _ready;

@@ -22,7 +22,7 @@ namespace Coordinator.Client.Connection;
 /// </remarks>
 internal sealed class ClientLoop
 {
-    private const int RequestTimersPerTurn = 256;
+    private const int RequestTimersPerTurn = 128;
 
     private static readonly TimeSpan MaxTimer = TimeSpan.FromDays(1);
 
@@ -277,8 +277,10 @@ internal sealed class ClientLoop
     {
         _hasSent = false;
         _machine.RequestTimersLeft = RequestTimersPerTurn;
+        DualClockTimestamp start = _clock.Now();
+        _machine.BeginTurn(start);
         if (_link is { } current)
-            _machine.RecordIdleTime(current.Number, current.IdleTime, _clock.Now());
+            _machine.RecordIdleTime(current.Number, current.IdleTime, start);
 
         foreach (ClientLoopInput input in _inbox.TakeBatch(skipsBacklog: link is not null))
         {

@@ -16,7 +16,11 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
 {
     public const int MaxFrameBytes = 4 * 1024 * 1024;
 
-    private const int BatchSize = 64;
+    // A batch takes about as long as the timeouts and failed calls that one turn handles.
+    private const int BatchSize = 256;
+
+    // More inputs of callers than this are a backlog, which only the loop thread handles.
+    private const int MaxWithoutBacklog = 64;
 
     private readonly object _gate = new();
     private readonly Queue<ClientLoopInput> _inputs = new();
@@ -28,15 +32,15 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
     private bool _isClosed;
 
     /// <summary>
-    /// Whether received frames can be queued, which requires more inputs of callers than one turn handles. At the
-    /// limit, the reader must wait for a turn, so that the socket slows the server down.
+    /// Whether received frames can be queued, which requires a backlog. At the limit, the reader must wait for a
+    /// turn, so that the socket slows the server down.
     /// </summary>
     public bool CanQueueFrames
     {
         get
         {
             lock (_gate)
-                return _inputs.Count > BatchSize && _frameBytes < MaxFrameBytes;
+                return _inputs.Count > MaxWithoutBacklog && _frameBytes < MaxFrameBytes;
         }
     }
 
@@ -100,7 +104,7 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
         _taken.Clear();
         lock (_gate)
         {
-            int count = skipsBacklog && _inputs.Count > BatchSize ? 0 : Math.Min(_inputs.Count, BatchSize);
+            int count = skipsBacklog && _inputs.Count > MaxWithoutBacklog ? 0 : Math.Min(_inputs.Count, BatchSize);
             for (int i = 0; i < count; i++)
                 _taken.Add(_inputs.Dequeue());
 

@@ -56,6 +56,9 @@ internal sealed class ServerConnectionStateMachine(
     // The latest rejection, its time, and the number of failed connections at that time.
     private (ErrorCode Code, string Text, TimeSpan At, int Failures)? _rejection;
 
+    // Whether a request has succeeded since the latest rejection or connection failure.
+    private bool _hasSucceeded;
+
     // The number of outstanding responses that are expected promptly.
     private int _expected;
 
@@ -133,6 +136,9 @@ internal sealed class ServerConnectionStateMachine(
     public bool IsGreeting => _phase == Phase.Greeting;
 
     public bool IsReady => _phase == Phase.Ready;
+
+    /// <summary>Whether the latest response on this connection was successful.</summary>
+    public bool IsServing => IsReady && _hasSucceeded;
 
     /// <summary>Whether all endpoints have failed since the last response, and no local server is starting.</summary>
     public bool IsClusterUnreachable => !IsReady && _failures > options.Endpoints.Count && options.LocalServer is not { IsStarting: true };
@@ -290,6 +296,7 @@ internal sealed class ServerConnectionStateMachine(
     {
         if (_rejection is { } rejection)
             _rejection = rejection with { Failures = 0 };
+        _hasSucceeded = true;
         _failures = 0;
         _rejections = 0;
         _problem = "";
@@ -315,8 +322,11 @@ internal sealed class ServerConnectionStateMachine(
         return clock.Monotonic >= _leaveAt ? $"The server rejected {_rejections} consecutive requests, most recently with {code}." : null;
     }
 
-    private void NoteRejection(ErrorCode code, string message) =>
+    private void NoteRejection(ErrorCode code, string message)
+    {
+        _hasSucceeded = false;
         _rejection = (code, Attribute(CoordinatorExceptionFactory.Describe(code, message)), clock.Monotonic, _failures);
+    }
 
     public void Disconnect() => effects.Add(new ClientEffect.Disconnect(_number));
 
@@ -329,6 +339,7 @@ internal sealed class ServerConnectionStateMachine(
         _problem = Attribute(reason);
         effects.Log(new ClientDiagnosticEvent.NotConnected(options.NameOf(Endpoint), reason, _failures > options.Endpoints.Count));
         _phase = Phase.Idle;
+        _hasSucceeded = false;
         _failures++;
         // After a move, return to the previous server. The next endpoint can be the server that has just failed, and a
         // stalled server accepts a connection and then costs a whole timeout.

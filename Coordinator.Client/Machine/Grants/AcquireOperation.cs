@@ -33,6 +33,12 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// </summary>
     public TimeSpan Wait { get; } = wait;
 
+    /// <summary>
+    /// The time of the call, from which <see cref="Wait"/> is measured. If it is <see langword="null"/>, the wait
+    /// starts when the state machine receives the request.
+    /// </summary>
+    public TimeSpan? CalledAt { get; init; }
+
     public bool IsTry => Wait == TimeSpan.Zero;
 
     public bool IsBounded => Wait != Timeout.InfiniteTimeSpan;
@@ -117,6 +123,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// the wait time elapsed in the client-side queue and one final attempt remains.
     /// </summary>
     public bool IsTrying { get; set; } = wait == TimeSpan.Zero;
+
+    /// <summary>Whether the wait time has elapsed in the client-side queue, and one final attempt remains.</summary>
+    public bool IsLastAttempt => IsTrying && !IsTry;
 
     /// <summary>
     /// The sequence number of the first quorum check that starts after this request was made. A quorum check is a read

@@ -10,14 +10,31 @@ namespace Coordinator.Client.Machine;
 internal sealed class DeadlockDiagnoser(
     ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, PendingOperations operations)
 {
+    /// <summary>
+    /// The number of searches that run at a time. Their queries count toward the server's limit on open requests, which
+    /// a search for every waiting request would use up.
+    /// </summary>
+    public const int MaxRunningSearches = 16;
+
+    private readonly Queue<AcquireOperation> _awaitingSearch = new();
+    private int _runningSearches;
+
     public void DiagnoseLongWait(AcquireOperation acquire)
     {
         if (FindOwnBlocker(acquire) is { } held)
+        {
             effects.Log(new ClientDiagnosticEvent.OwnHoldingAwaited(held.Name, held.Token, held.Request.Label));
-        // Skip elections, because a candidate is expected to wait for the leader and continues its other work.
-        else if (acquire is { Session: { IsAlive: true, Holdings.Count: > 0 }, IsResolved: false, Request.Kind: not HoldingKind.Election })
-            Search(new DeadlockCycleSearch(acquire));
+        }
+        else if (CanBeInCycle(acquire))
+        {
+            _awaitingSearch.Enqueue(acquire);
+            BeginSearches();
+        }
     }
+
+    // Skip elections, because a candidate is expected to wait for the leader and continues its other work.
+    private static bool CanBeInCycle(AcquireOperation acquire) =>
+        acquire is { Caller: not null, Session: { IsAlive: true, Holdings.Count: > 0 }, IsResolved: false, Request.Kind: not HoldingKind.Election };
 
     private static HeldGrant? FindOwnBlocker(AcquireOperation acquire) =>
         acquire.IsInLocalQueue || acquire.Session is null
@@ -31,19 +48,40 @@ internal sealed class DeadlockDiagnoser(
     public static bool IsOwnDeadlock(AcquireOperation acquire, LocalWaitQueues queues) =>
         !acquire.Request.IsConcurrent && FindOwnBlocker(acquire) is not null && !queues.HasWaiters;
 
-    private void Search(DeadlockCycleSearch search) => Begin(search, search.Begin());
+    private void BeginSearches()
+    {
+        while (_runningSearches < MaxRunningSearches && _awaitingSearch.TryDequeue(out AcquireOperation? acquire))
+        {
+            if (!CanBeInCycle(acquire))
+                continue;
 
-    private void Begin(DeadlockCycleSearch search, Query query) =>
+            _runningSearches++;
+            DeadlockCycleSearch search = new(acquire);
+            SendQuery(search, search.Begin());
+        }
+    }
+
+    private void SendQuery(DeadlockCycleSearch search, Query query) =>
         operations.Add(new QueryOperation(query) { Id = operations.NewId(), Searches = search });
 
     public void OnSearched(DeadlockCycleSearch search, QueryAnswer response)
     {
-        if (search.Acquire is not { Caller: not null, Session.IsAlive: true })
+        bool isStillWaiting = search.Acquire is { Caller: not null, Session.IsAlive: true };
+        if (isStillWaiting && search.Take(response) is { } next)
+        {
+            SendQuery(search, next);
             return;
-        if (search.Take(response) is { } next)
-            Begin(search, next);
-        else if (search.Found is { } cycle)
+        }
+
+        if (search.Found is { } cycle)
             OnCycleFound(search.Acquire, cycle);
+        OnSearchEnded();
+    }
+
+    public void OnSearchEnded()
+    {
+        _runningSearches--;
+        BeginSearches();
     }
 
     /// <summary>

@@ -17,7 +17,8 @@ internal sealed partial class GrantManager
         // original deadline.
         if (acquire.IsBounded && acquire.WaitEnd == TimeSpan.MaxValue)
         {
-            acquire.WaitEnd = clock.Monotonic + acquire.Wait;
+            TimeSpan waitStart = acquire is { IsTry: false, CalledAt: { } calledAt } ? calledAt : clock.Monotonic;
+            acquire.WaitEnd = waitStart + acquire.Wait;
             acquire.Deadline = UnsentEnd(acquire);
         }
         if (!acquire.IsTry)
@@ -221,7 +222,7 @@ internal sealed partial class GrantManager
         }
         if (clock.Monotonic >= acquire.Deadline && CanWait(acquire))
         {
-            // The cluster is available, and the request only waits for room in the request window.
+            // The cluster is available, and the request only waits for this client's earlier requests.
             if (acquire is { IsProbe: true, Unsent: not null } && link.IsReady && sessions.Current is { Phase: SessionPhase.Open })
                 ExtendDeadline(acquire);
             else if (acquire.HasExplicitWait && !link.IsProblemPermanent)
@@ -253,129 +254,11 @@ internal sealed partial class GrantManager
         effects.Log(new ClientDiagnosticEvent.ClusterAwaited(acquire.Request.Names[0], reason));
     }
 
-    private void OnAcquireResponse(AcquireOperation acquire, CommandAnswer response, CommandResult result)
-    {
-        if (result is { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
-        {
-            OnGranted(acquire, result);
-            return;
-        }
-
-        // The cluster stores no result for a detached request, which might still be waiting or granted. The response to
-        // a cancel request shows the outcome (safety rule 16).
-        if (result.Error == ErrorCode.RequestIdStale && acquire.IsDetached)
-        {
-            if (acquire.Cancel is null)
-                BeginCancel(acquire, releaseIfGranted: acquire.Caller is null);
-
-            return;
-        }
-
-        // The leader rejected this retry without writing it to the Raft log. Either the leader runs an older version,
-        // or it has not applied the feature level upgrade yet. Cancel the request, because an earlier attempt might
-        // still be queued or might have been granted.
-        if (result.Error is ErrorCode.MemberNotUpgraded or ErrorCode.InvalidRequest && acquire.Sends > 1)
-        {
-            callers.Complete(acquire, new CallResult.Rejected(result.Error, response.Message));
-            Withdraw(acquire);
-            return;
-        }
-
-        // The limit on waiters or reentries was reached. If this client's other requests count toward the limit, the
-        // request waits for them in the client-side queue. Otherwise, the client resends the request.
-        if (acquire.Cancel is null && CanWait(acquire) && IsOverLimit(acquire, result))
-        {
-            RetryAfterLimit(acquire, result.Error);
-            return;
-        }
-
-        bool isUnavailable = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired || IsOverLimit(acquire, result);
-
-        // A probe was sent without its wait, because all wait slots were in use. It now waits for a slot.
-        if (acquire.IsProbe && CanWait(acquire) && (isUnavailable || result.Error == ErrorCode.GrantsHeldBack))
-        {
-            ResolveAndRequeue(acquire);
-            return;
-        }
-
-        // These results do not show whether the lock is free. ResolveAndRequeue repeats the request through the
-        // client-side queue, and Reacquire resends it without returning to that queue.
-        bool isRepeatable = result.Outcome == Outcome.Cancelled
-            || (result.Error == ErrorCode.LockAlreadyHeld && acquire.Upgrades is null);
-        if (NeedsAnotherAttempt(acquire, result, isUnavailable, isRepeatable))
-        {
-            ResolveAndRequeue(acquire);
-            return;
-        }
-
-        // A retry can succeed if this client did not cause the cancellation, or if the request reached the cluster
-        // before this client's own release or another of its try-acquire requests had ended. A retry can also succeed
-        // after MakeRoomFor has released cached locks that counted toward a limit.
-        if ((isRepeatable && ShouldReacquire(acquire, result)) || MakeRoomFor(acquire, result))
-        {
-            Reacquire(acquire);
-            return;
-        }
-
-        if (NeedsNextSession(acquire, result) && acquire is { Caller: not null, Cancel: null })
-        {
-            LeaveFullSession(acquire);
-            return;
-        }
-
-        if (result.Error == ErrorCode.LockNotHeld && acquire.Upgrades is { Node: not null } gone)
-            LoseRevoked(gone);
-
-        callers.Complete(acquire, isUnavailable || isRepeatable
-            ? new CallResult.NotAcquired()
-            : new CallResult.Rejected(result.Error, response.Message, result.Quota));
-        Resolve(acquire);
-    }
-
-    /// <summary>Returns whether a canceled request returns to the client-side queue for another attempt.</summary>
-    private bool NeedsAnotherAttempt(AcquireOperation acquire, CommandResult result, bool isUnavailable, bool isRepeatable)
-    {
-        bool isCanceledByThisClient = acquire.Cancel is not null;
-        if (isCanceledByThisClient)
-            return isRepeatable || NeedsNextSession(acquire, result) || (isUnavailable && CanWait(acquire));
-
-        // A cancellation does not show whether the lock is free, so a caller without wait time gets one last try.
-        // ShouldReacquire handles a caller that can still wait.
-        return result.Outcome == Outcome.Cancelled && !CanWait(acquire);
-    }
-
-    private bool NeedsNextSession(AcquireOperation acquire, CommandResult result) =>
-        result.Error == ErrorCode.TooManyHoldings && acquire.Upgrades is null && !options.IsSingleSession;
-
-    /// <summary>Returns whether the caller still wants the lock, and has time for a new acquire request.</summary>
-    private bool ShouldReacquire(AcquireOperation acquire, CommandResult result)
-    {
-        if (acquire is not { Caller: not null, Cancel: null })
-            return false;
-
-        return CanWait(acquire) || MetAnotherTry(acquire, result);
-    }
-
     public void Reacquire(AcquireOperation acquire)
     {
         open.Reissue(acquire);
         SetWaitLimits(acquire);
         open.Arm(acquire);
-    }
-
-    /// <summary>
-    /// Moves an acquire request to the next session, because its session has reached the limit on held resources. The
-    /// full session keeps the locks that it already holds.
-    /// </summary>
-    private void LeaveFullSession(AcquireOperation acquire)
-    {
-        // Reentering a lock does not count toward the session's limit. The rejection therefore shows that the session
-        // no longer holds the lock that this request meant to reenter.
-        if (acquire.Joins is { Node: not null } gone)
-            LoseRevoked(gone);
-        if (acquire.Session == sessions.Current)
-            DrainCurrent();
-        AcquireInNextSession(acquire);
     }
 
     public void AcquireInNextSession(AcquireOperation acquire)

@@ -12,26 +12,6 @@ internal sealed partial class GrantManager
     private bool CanWait(AcquireOperation acquire) => acquire.Caller is not null && acquire.WaitEnd > clock.Monotonic;
 
     /// <summary>
-    /// Returns whether the server rejected the request because the limit on waiters or reentries was reached. A retry
-    /// can succeed after other callers finish.
-    /// </summary>
-    private static bool IsOverLimit(AcquireOperation acquire, CommandResult result) =>
-        result.Error == ErrorCode.TooManyWaiters || (result.Error == ErrorCode.TooManyReentries && !acquire.Request.MayHoldAlready);
-
-    private void RetryAfterLimit(AcquireOperation acquire, ErrorCode error)
-    {
-        if ((acquire.Request.IsCounted || error == ErrorCode.TooManyReentries) && acquire.Queues is [{ OccupantCount: > 1 } queue])
-        {
-            queue.ReduceCapacity();
-            ResolveAndRequeue(acquire);
-            return;
-        }
-        // Send the request to the server again. Only other clients count toward the limit, so no local event indicates
-        // when capacity becomes available.
-        Reacquire(acquire);
-    }
-
-    /// <summary>
     /// Ends the current attempt, and makes another one if the caller is still there. After the wait time has elapsed,
     /// that attempt does not wait.
     /// </summary>

@@ -84,6 +84,8 @@ internal sealed partial class GrantManager(
             OnWaitersChecked(queue, isAwaited: false);
         if (_quorumChecks.IsRunning(query))
             OnQuorumChecked(hasQuorum: false);
+        if (query.Searches is not null)
+            _deadlocks.OnSearchEnded();
     }
 
     public void Stop() => _queues.Stop();

@@ -18,15 +18,14 @@ internal sealed class PendingOperations(
     public const int MaxAbandonedResends = 16;
 
     /// <summary>
-    /// The number of releases that a server accepts at a time on one connection. Further releases wait in the client,
-    /// because they and their rejections would delay the keep-alives on that connection.
+    /// The number of releases that are in flight at a time. Further releases wait in the client, because they would
+    /// delay the keep-alives. The other half of the server's limit remains for requests such as lease renewals.
     /// </summary>
-    private const int MaxReleasesOnWire = 1_024;
+    public const int MaxReleasesOnWire = 512;
 
     private readonly List<ClientOperation> _abandonedResends = [];
     private readonly TimerHeap<ClientOperation> _timers = new();
     private readonly Dictionary<long, ClientOperation> _open = [];
-    private readonly LinkedList<CommandOperation> _unsent = new();
     private readonly OperationBarrierQueue _operationBarrierQueue = new();
     private long _lastId;
     private int _releasesOnWire;
@@ -38,10 +37,7 @@ internal sealed class PendingOperations(
 
     public Dictionary<long, ClientOperation>.ValueCollection All => _open.Values;
 
-    /// <summary>The commands that are waiting for a session, in order.</summary>
-    public IReadOnlyCollection<CommandOperation> Unsent => _unsent;
-
-    public CommandOperation? FirstUnsent => _unsent.First?.Value;
+    public UnsentCommandQueue Unsent { get; } = new();
 
     public UnconfirmedReleases Unconfirmed { get; } = new();
 
@@ -70,6 +66,7 @@ internal sealed class PendingOperations(
     public void Add(ClientOperation operation)
     {
         _open.Add(operation.Id, operation);
+        Unsent.OnOpened(operation);
         _operationBarrierQueue.HoldIfBlocked(operation, isOverLimit: operation is ReleaseOperation && _releasesOnWire >= MaxReleasesOnWire);
         if (link.IsReady)
             Send(operation);
@@ -120,18 +117,8 @@ internal sealed class PendingOperations(
     /// <summary>Queues a command until a session is available.</summary>
     public void Enqueue(CommandOperation operation)
     {
-        operation.Unsent = _unsent.AddLast(operation);
+        Unsent.Add(operation);
         Arm(operation);
-    }
-
-    /// <summary>Removes a command from the queue of commands that are waiting for a session.</summary>
-    public void Dequeue(CommandOperation operation)
-    {
-        if (operation.Unsent is not { } place)
-            return;
-
-        _unsent.Remove(place);
-        operation.Unsent = null;
     }
 
     /// <summary>Resets a command and queues it for the next session.</summary>
@@ -339,7 +326,9 @@ internal sealed class PendingOperations(
     /// <summary>Removes an operation, so that it is never resent and any further response to it is ignored.</summary>
     public void Close(ClientOperation operation)
     {
-        _open.Remove(operation.Id);
+        if (_open.Remove(operation.Id))
+            Unsent.OnClosed(operation);
+
         _operationBarrierQueue.Remove(operation);
         Disarm(operation);
         if (operation.IsOnWire)
@@ -384,7 +373,7 @@ internal sealed class PendingOperations(
 
     private void CloseCommand(CommandOperation command)
     {
-        Dequeue(command);
+        UnsentCommandQueue.Remove(command);
         if (command is ReleaseOperation release)
             Unconfirmed.Remove(release);
         if (command.Session is not { } session)

@@ -1,0 +1,175 @@
+using Coordinator.Client;
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+
+namespace Coordinator.Tests.Client;
+
+/// <summary>Tests that a burst of acquires leaves room for other calls, and that its waits end in time.</summary>
+public sealed class CallsDuringBurstTests
+{
+    private const int Burst = 3_000;
+    private const int WaitSlots = 4;
+
+    // The default of HttpInterfaceOptions.OpenRequestsPerConnectionMax, which applies to each kind of request.
+    private const int ServerLimit = 1_024;
+
+    private static readonly TimeSpan Wait = TimeSpan.FromSeconds(30);
+
+    [Fact]
+    public void Other_calls_are_sent_while_a_burst_waits()
+    {
+        ClientStateMachineHost host = StartBurst(Wait, out _);
+        host.Sent.Clear();
+
+        host.Submit(new AcquireOperation("other", TimeSpan.Zero));
+        host.Submit(new WriteOperation(new Command { PutConfig = new PutConfig { Key = "key" } }));
+
+        Assert.Equal("other", host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
+        host.Take(Command.OperationOneofCase.PutConfig);
+    }
+
+    [Fact]
+    public void Every_request_of_a_burst_is_sent_in_order_as_responses_arrive()
+    {
+        ClientStateMachineHost host = StartBurst(Wait, out object[] callers);
+        List<string> names = [];
+
+        while (host.Sent.TryDequeue(out ClientFrame? frame))
+        {
+            Assert.InRange(host.Sent.Count, 0, WaitSlots + UnsentCommandQueue.MaxOpenProbes);
+            names.Add(frame.Command.AcquireLock.Name);
+            host.Respond(frame, Outcome.Granted, token: 100 + names.Count);
+        }
+
+        Assert.Equal(Enumerable.Range(0, Burst).Select(i => $"burst/{i}"), names);
+        Assert.All(callers, caller => Assert.IsType<CallResult.Acquired>(host.Completed[caller]));
+    }
+
+    [Fact]
+    public void A_wait_that_ends_behind_the_burst_does_not_blame_an_earlier_outage()
+    {
+        ClientStateMachineHost host = StartBurst(TimeSpan.FromSeconds(1), out object[] callers);
+        host.Respond(host.Take(), ErrorCode.NoQuorum);
+        host.Respond(host.Take(), Outcome.Granted, token: 100);
+
+        host.Pass(TimeSpan.FromSeconds(2));
+
+        CallResult.TimedOut timedOut = Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]);
+        Assert.Contains("behind this client's earlier requests", timedOut.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("quorum", timedOut.Message, StringComparison.OrdinalIgnoreCase);
+        Assert.Null(timedOut.Rejection);
+    }
+
+    [Fact]
+    public void A_wait_that_ends_behind_the_burst_names_a_current_outage()
+    {
+        ClientStateMachineHost host = StartBurst(TimeSpan.FromSeconds(1), out object[] callers);
+        host.Respond(host.Take(), ErrorCode.NoQuorum);
+
+        host.Pass(TimeSpan.FromSeconds(2));
+
+        Assert.Equal(ErrorCode.NoQuorum, Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]).Rejection);
+    }
+
+    [Fact]
+    public async Task A_wait_starts_at_the_call_although_the_client_handles_the_call_later()
+    {
+        await using FakeSilo silo = await FakeSilo.StartAsync();
+        LateClientClock time = new();
+        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [silo.Address], TimeProvider = time });
+        await using LockHandle held = await client.Locks.AcquireAsync("held", Wait);
+        TaskCompletionSource<long> waitUs = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        silo.Intercept = (frame, _) =>
+        {
+            if (frame.Command?.AcquireLock is { } acquire)
+                waitUs.TrySetResult(acquire.WaitUs);
+            return false;
+        };
+
+        time.Delay = TimeSpan.FromSeconds(2);
+        await using LockHandle late = await client.Locks.AcquireAsync("late", Wait);
+
+        Assert.InRange(TimeSpan.FromMicroseconds(await waitUs.Task), TimeSpan.Zero, Wait - time.Delay);
+    }
+
+    [Fact]
+    public void Long_waits_search_for_deadlocks_a_few_at_a_time_until_all_have_searched()
+    {
+        const int Waits = 3 * DeadlockDiagnoser.MaxRunningSearches;
+        ClientStateMachineHost host = new();
+        host.AcquireNow("held");
+        for (int i = 0; i < Waits; i++)
+            host.StartAcquire(Wait, $"burst/{i}");
+
+        host.Pass(host.Options.LongWait);
+
+        HashSet<long> searched = [];
+        while (host.Sent.TryDequeue(out ClientFrame? frame))
+        {
+            Assert.InRange(host.Sent.Count(other => other.Query is not null), 0, DeadlockDiagnoser.MaxRunningSearches);
+            if (frame.Query?.GetWait is not { } wait)
+                continue;
+
+            // A search that fails also makes room for the next one.
+            searched.Add(wait.RequestId);
+            host.Receive(searched.Count % 2 == 0
+                ? new ServerFrame { CorrelationId = frame.CorrelationId, Query = new QueryAnswer() }
+                : new ServerFrame { CorrelationId = frame.CorrelationId, Failure = new Failure { Code = ErrorCode.InvalidRequest } });
+        }
+
+        Assert.Equal(Waits, searched.Count);
+    }
+
+    [Fact]
+    public void A_burst_of_releases_leaves_room_for_lease_renewals_at_the_server()
+    {
+        ClientStateMachineHost host = new();
+        HeldGrant[] held = [.. Enumerable.Range(0, ServerLimit).Select(i => host.AcquireNow($"burst/{i}").Holding)];
+
+        foreach (HeldGrant holding in held)
+            host.Submit(new ReleaseOperation(holding));
+
+        Assert.InRange(host.Sent.Count, 1, ServerLimit / 2);
+    }
+
+    [Fact]
+    public void A_pause_during_a_turn_does_not_count_against_the_server()
+    {
+        ClientStateMachineHost host = new();
+        host.AcquireNow("held");
+        host.PassTicking(TimeSpan.FromSeconds(3.5));
+        ClientFrame keepAlive = host.TakeNext(frame => frame.KeepAlive is not null);
+
+        // The response arrives during a garbage collection, after the turn has handled its first input.
+        host.Machine.BeginTurn(host.Now);
+        host.Pass(TimeSpan.Zero);
+        host.Pass(TimeSpan.FromSeconds(3));
+        host.RespondToKeepAlive(keepAlive);
+        Assert.Empty(host.Disconnects);
+
+        // A server that really stops responding is still detected.
+        host.PassTicking(TimeSpan.FromSeconds(4));
+        Assert.Single(host.Disconnects);
+    }
+
+    private static ClientStateMachineHost StartBurst(TimeSpan wait, out object[] callers)
+    {
+        ClientStateMachineHost host = new(maxOpenRequests: WaitSlots);
+        host.AcquireNow("held");
+        callers = [.. Enumerable.Range(0, Burst).Select(i => host.Submit(new AcquireOperation($"burst/{i}", wait)))];
+        return host;
+    }
+
+    /// <summary>Stands for a backlog of calls. Only the client's own threads see the delay.</summary>
+    private sealed class LateClientClock : TimeProvider
+    {
+        public TimeSpan Delay { get; set; }
+
+        private TimeSpan Offset =>
+            Thread.CurrentThread.Name?.StartsWith("Coordinator client", StringComparison.Ordinal) == true ? Delay : TimeSpan.Zero;
+
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Offset;
+
+        public override long GetTimestamp() => base.GetTimestamp() + (long)(Offset.TotalSeconds * TimestampFrequency);
+    }
+}
