@@ -52,6 +52,22 @@ public sealed class DurabilityMarkerTests
         Read(out _, seen: 5_000_000, completedAt: 5_000_000);
     }
 
+    [Fact]
+    public void A_query_that_the_client_makes_for_itself_does_not_use_up_the_check_of_an_index_jump()
+    {
+        _host.AcquireNow();
+        Read(out _, seen: 0, completedAt: 70);
+        _host.StartAcquire(TimeSpan.FromMinutes(1), "awaited");
+        _host.Pass(_host.Options.LongWait);
+        ClientFrame deadlockSearch = _host.TakeNext(frame => frame.Query?.GetWait is not null);
+        _host.Receive(new ServerFrame { CorrelationId = deadlockSearch.CorrelationId, Query = new() { Position = new Position { Index = 5_000_000 } } });
+        _host.Sent.Clear();
+
+        Read(out object caller, seen: 70, completedAt: 5_000_000, ErrorCode.RolledBack);
+
+        Assert.Equal(ErrorCode.RolledBack, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
+    }
+
     private void Read(out object caller, long seen, long completedAt, ErrorCode error = ErrorCode.KeyNotFound, bool isProbe = false)
     {
         caller = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }) { IsProbe = isProbe });

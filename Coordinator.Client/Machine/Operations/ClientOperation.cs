@@ -128,7 +128,7 @@ internal sealed class QueryOperation(Query query) : ClientOperation
     public bool IsQuorumCheck { get; init; }
 
     /// <summary>Whether the application receives the result.</summary>
-    public bool IsForCaller => !IsProbe && !IsQuorumCheck && Measures is null;
+    public bool IsForCaller => Caller is not null && !IsProbe;
 
     /// <summary>The highest log index that the client had seen when it created the request.</summary>
     public long MinIndex { get; set; }
