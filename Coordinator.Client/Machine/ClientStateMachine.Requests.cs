@@ -130,7 +130,9 @@ internal sealed partial class ClientStateMachine
 
         if (operation.Caller is not null && _clock.Monotonic >= operation.Deadline)
             TimeOut(operation);
-        if (_operations.Contains(operation) && _operations.ResendIfDue(operation))
+
+        bool isResponseOverdue = _operations.Contains(operation) && _operations.ResendIfDue(operation);
+        if (isResponseOverdue)
         {
             // The server responds to other requests but not to this one. It might have lost contact with the quorum, so
             // reconnect and try another server.

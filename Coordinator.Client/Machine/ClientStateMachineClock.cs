@@ -8,11 +8,10 @@ internal sealed class ClientStateMachineClock(ClientStateMachineOptions options,
 {
     private TimeSpan _wallAhead;
     private TimeSpan _lastStep;
-
-    // The time at which the next timer tick is due, and the last time that a tick arrived late. A late tick indicates
-    // that the client process was paused.
     private TimeSpan _tickDue = TimeSpan.MaxValue;
-    private TimeSpan _inTimeSince = TimeSpan.MinValue;
+
+    // The last time at which a late tick or a slow turn showed that the client process had been paused.
+    private TimeSpan _lastPauseEnd = TimeSpan.MinValue;
 
     // The start of the client loop's current turn, during which the client sees no new data from the server.
     private TimeSpan _turnStart = TimeSpan.MaxValue;
@@ -31,8 +30,8 @@ internal sealed class ClientStateMachineClock(ClientStateMachineOptions options,
     /// The end of the grace period after the client was paused or starved of CPU. During this period, the client might
     /// still be reading buffered data, so the server is not considered unresponsive.
     /// </summary>
-    public TimeSpan ListeningEnd =>
-        _inTimeSince == TimeSpan.MinValue ? TimeSpan.MinValue : _inTimeSince + options.ResponseTimeout;
+    public TimeSpan PauseGracePeriodEnd =>
+        _lastPauseEnd == TimeSpan.MinValue ? TimeSpan.MinValue : _lastPauseEnd + options.ResponseTimeout;
 
     public void Advance(DualClockTimestamp now)
     {
@@ -42,7 +41,7 @@ internal sealed class ClientStateMachineClock(ClientStateMachineOptions options,
 
         TimeSpan expectedAt = Earlier(_tickDue, _turnStart);
         if (expectedAt != TimeSpan.MaxValue && monotonic - expectedAt > options.MaxTickDelay)
-            _inTimeSince = monotonic;
+            _lastPauseEnd = monotonic;
         _tickDue = TimeSpan.MaxValue;
     }
 

@@ -38,7 +38,7 @@ internal sealed class QuorumLossDetector(
                 TimeSpan longest = sessions.IsAnyAlive ? 2 * _timeout : options.RequestTimeout;
                 end = Later(end, Earlier(partAt + options.ResponseTimeout, since + longest));
             }
-            return Later(end, clock.ListeningEnd);
+            return Later(end, clock.PauseGracePeriodEnd);
         }
     }
 

@@ -156,7 +156,7 @@ internal sealed class ServerConnectionStateMachine(
         get
         {
             bool isOwed = _phase is Phase.Connecting or Phase.Greeting || (IsReady && _expected > 0);
-            return isOwed ? Later(_unresponsiveSince + WaitTimeout, clock.ListeningEnd) : TimeSpan.MaxValue;
+            return isOwed ? Later(_unresponsiveSince + WaitTimeout, clock.PauseGracePeriodEnd) : TimeSpan.MaxValue;
         }
     }
 

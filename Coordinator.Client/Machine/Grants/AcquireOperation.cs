@@ -57,10 +57,10 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     public TimeSpan CancelAt { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// The time at which the client considers this request to have waited unusually long. The client then checks once
-    /// for a possible deadlock and logs the result.
+    /// The time at which the client checks this request for a possible deadlock, because it has waited unusually long.
+    /// The client checks again only to confirm a cycle that it has found.
     /// </summary>
-    public TimeSpan IsLongAt { get; set; } = TimeSpan.MaxValue;
+    public TimeSpan DeadlockCheckAt { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>The wait cycle that the previous search found, or <see langword="null"/> if none was found.</summary>
     public string? SuspectedCycle { get; set; }
@@ -176,7 +176,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
             if (Caller is null)
                 return due;
 
-            due = ClientStateMachineClock.Earlier(due, ClientStateMachineClock.Earlier(IsLongAt, YieldAt));
+            due = ClientStateMachineClock.Earlier(due, ClientStateMachineClock.Earlier(DeadlockCheckAt, YieldAt));
             bool canBeCanceled = !IsInLocalQueue && Cancel is null;
             return canBeCanceled && CancelAt < due ? CancelAt : due;
         }

@@ -11,8 +11,8 @@ internal sealed class DeadlockDiagnoser(
     ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, PendingOperations operations)
 {
     /// <summary>
-    /// The number of searches that run at a time. Their queries count toward the server's limit on open requests, which
-    /// a search for every waiting request would use up.
+    /// The number of searches that run at a time. Their queries count toward the server's limit on open requests. One
+    /// search for each waiting request would exhaust that limit.
     /// </summary>
     public const int MaxRunningSearches = 16;
 
@@ -46,7 +46,7 @@ internal sealed class DeadlockDiagnoser(
     /// Returns whether the request would wait for a lock that this client holds and that no other task can release.
     /// </summary>
     public static bool IsOwnDeadlock(AcquireOperation acquire, LocalWaitQueues queues) =>
-        !acquire.Request.IsConcurrent && FindOwnBlocker(acquire) is not null && !queues.HasWaiters;
+        !acquire.Request.IsConcurrent && FindOwnBlocker(acquire) is not null && !queues.HasPendingAcquires;
 
     private void BeginSearches()
     {
@@ -64,7 +64,7 @@ internal sealed class DeadlockDiagnoser(
     private void SendQuery(DeadlockCycleSearch search, Query query) =>
         operations.Add(new QueryOperation(query) { Id = operations.NewId(), Searches = search });
 
-    public void OnSearched(DeadlockCycleSearch search, QueryAnswer response)
+    public void OnQueryResponse(DeadlockCycleSearch search, QueryAnswer response)
     {
         bool isStillWaiting = search.Acquire is { Caller: not null, Session.IsAlive: true };
         if (isStillWaiting && search.Take(response) is { } next)
@@ -75,10 +75,13 @@ internal sealed class DeadlockDiagnoser(
 
         if (search.Found is { } cycle)
             OnCycleFound(search.Acquire, cycle);
-        OnSearchEnded();
+        EndSearch();
     }
 
-    public void OnSearchEnded()
+    /// <summary>Ends the search whose query the server has rejected.</summary>
+    public void OnQueryRejected() => EndSearch();
+
+    private void EndSearch()
     {
         _runningSearches--;
         BeginSearches();
@@ -96,7 +99,7 @@ internal sealed class DeadlockDiagnoser(
         }
         else if (acquire is { IsResolved: false, IsTrying: false })
         {
-            (acquire.SuspectedCycle, acquire.IsLongAt) = (cycle, clock.Monotonic + 2 * options.SessionTtl);
+            (acquire.SuspectedCycle, acquire.DeadlockCheckAt) = (cycle, clock.Monotonic + 2 * options.SessionTtl);
             operations.Arm(acquire);
         }
     }

@@ -95,8 +95,8 @@ internal sealed partial class GrantManager
         result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired || IsResourceFull(acquire, result);
 
     /// <summary>
-    /// Returns whether the result does not show if the lock is free. The request was canceled, or it reached the
-    /// cluster before this client's own release or another of its try-acquire requests had ended.
+    /// Returns whether the result leaves it unknown whether the lock is free. The request was canceled, or it reached
+    /// the cluster before this client's own release or another of its try-acquire requests had ended.
     /// </summary>
     private static bool IsInconclusive(AcquireOperation acquire, CommandResult result) =>
         result.Outcome == Outcome.Cancelled || (result.Error == ErrorCode.LockAlreadyHeld && acquire.Upgrades is null);
@@ -128,7 +128,7 @@ internal sealed partial class GrantManager
         if (!isStillWanted || !IsInconclusive(acquire, result))
             return false;
 
-        return CanWait(acquire) || MetAnotherTry(acquire, result);
+        return CanWait(acquire) || ConflictedWithOwnTry(acquire, result);
     }
 
     private void RetryOnFullResource(AcquireOperation acquire, ErrorCode error)

@@ -22,7 +22,7 @@ internal sealed partial class GrantManager
             acquire.Deadline = UnsentEnd(acquire);
         }
         if (!acquire.IsTry)
-            acquire.IsLongAt = clock.Monotonic + options.LongWait;
+            acquire.DeadlockCheckAt = clock.Monotonic + options.LongWait;
         if (acquire.Upgrades is { } shared && RejectionOfUpgrade(shared) is { } rejected)
         {
             callers.Complete(acquire, new CallResult.Rejected(rejected, HoldingText.Of(rejected, HoldingKind.Lock, isShared: true)));
@@ -146,7 +146,7 @@ internal sealed partial class GrantManager
     /// </summary>
     private void BeginLastTry(AcquireOperation acquire)
     {
-        (acquire.IsTrying, acquire.IsLongAt, acquire.YieldAt) = (true, TimeSpan.MaxValue, TimeSpan.MaxValue);
+        (acquire.IsTrying, acquire.DeadlockCheckAt, acquire.YieldAt) = (true, TimeSpan.MaxValue, TimeSpan.MaxValue);
         acquire.Deadline = UnsentEnd(acquire);
         BeginTry(acquire);
     }
@@ -206,9 +206,9 @@ internal sealed partial class GrantManager
     /// <returns><see langword="true"/> if the request needs no further timeout handling.</returns>
     public bool OnAcquireDue(AcquireOperation acquire)
     {
-        if (clock.Monotonic >= acquire.IsLongAt)
+        if (clock.Monotonic >= acquire.DeadlockCheckAt)
         {
-            acquire.IsLongAt = TimeSpan.MaxValue;
+            acquire.DeadlockCheckAt = TimeSpan.MaxValue;
             open.Arm(acquire);
             _deadlocks.DiagnoseLongWait(acquire);
         }
@@ -249,7 +249,7 @@ internal sealed partial class GrantManager
             return;
         _nextOutageLog = clock.Monotonic + options.RequestTimeout;
 
-        // Without a problem of the connection, the likely cause is a burst of this client's own requests.
+        // If the connection is healthy, the likely cause is a burst of this client's own requests.
         string reason = link.Problem is { Length: > 0 } problem ? problem : $"Open requests of this client: {open.Count}.";
         effects.Log(new ClientDiagnosticEvent.ClusterAwaited(acquire.Request.Names[0], reason));
     }

@@ -95,7 +95,7 @@ internal sealed partial class GrantManager
     /// try-acquire request. The pending request was waiting for a cached lock to be released. The rejected request can
     /// be resent to share the result of the pending request.
     /// </summary>
-    private bool MetAnotherTry(AcquireOperation acquire, CommandResult result)
+    private bool ConflictedWithOwnTry(AcquireOperation acquire, CommandResult result)
     {
         if (result is not { Error: ErrorCode.LockAlreadyHeld, Token: 0 } || acquire is not { IsTrying: true, Upgrades: null, Queues: [var queue] })
             return false;

@@ -68,7 +68,7 @@ internal sealed partial class GrantManager(
         if (query.Measures is { } mark)
             OnMeasured(mark, response);
         else if (query.Searches is { } search)
-            _deadlocks.OnSearched(search, response);
+            _deadlocks.OnQueryResponse(search, response);
         else if (_quorumChecks.IsRunning(query))
             OnQuorumChecked(hasQuorum: true);
         else if (query.CheckedQueue is { } queue)
@@ -85,7 +85,7 @@ internal sealed partial class GrantManager(
         if (_quorumChecks.IsRunning(query))
             OnQuorumChecked(hasQuorum: false);
         if (query.Searches is not null)
-            _deadlocks.OnSearchEnded();
+            _deadlocks.OnQueryRejected();
     }
 
     public void Stop() => _queues.Stop();

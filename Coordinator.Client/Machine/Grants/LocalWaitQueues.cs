@@ -29,7 +29,7 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
     public long LastArrival { get; private set; }
 
     /// <summary>Whether any acquire request is waiting, in the client or at the server.</summary>
-    public bool HasWaiters => _queues.Values.Any(queue => queue.Acquires.Count > 0 || queue.Waiting.Count > 0);
+    public bool HasPendingAcquires => _queues.Values.Any(queue => queue.Acquires.Count > 0 || queue.Waiting.Count > 0);
 
     public long NextArrival() => ++LastArrival;
 

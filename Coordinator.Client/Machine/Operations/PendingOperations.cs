@@ -221,12 +221,12 @@ internal sealed class PendingOperations(
     public bool ResendIfDue(ClientOperation operation)
     {
         bool isOverdue = operation.IsOnWire && clock.Monotonic >= operation.OverdueAt;
-        if (isOverdue && clock.Monotonic >= clock.ListeningEnd)
+        if (isOverdue && clock.Monotonic >= clock.PauseGracePeriodEnd)
             return true;
 
         if (isOverdue)
         {
-            operation.OverdueAt = clock.ListeningEnd;
+            operation.OverdueAt = clock.PauseGracePeriodEnd;
         }
         else if (!operation.IsOnWire && clock.Monotonic >= operation.RetryAt)
         {

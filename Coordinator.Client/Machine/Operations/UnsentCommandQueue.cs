@@ -17,8 +17,10 @@ internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
 
     private readonly LinkedList<CommandOperation> _commands = new();
 
-    // The probes that reached the head of the queue at the limit. They are older than all other commands.
+    // The probes that were deferred because MaxOpenProbes was reached. They are older than all other commands.
     private readonly LinkedList<CommandOperation> _deferredProbes = new();
+
+    // A probe is open from its first send until it leaves PendingOperations, which includes the delays before retries.
     private int _openProbes;
 
     public int Count => _deferredProbes.Count + _commands.Count;
@@ -68,6 +70,6 @@ internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    // The waits of a burst also end together, and each of them then makes one last attempt.
+    // The requests of a burst time out together, so their last attempts also count as probes.
     private static bool CountsAsProbe(ClientOperation operation) => operation is AcquireOperation { IsProbe: true } or AcquireOperation { IsLastAttempt: true };
 }
