@@ -19,7 +19,7 @@ internal sealed partial class ClientStateMachine
     }
 
     /// <summary>Postpones the timeout of a call while the server is starting.</summary>
-    private void AwaitLocalStart(ClientOperation operation)
+    private void ExtendDeadlineWhileServerStarts(ClientOperation operation)
     {
         if (operation.Caller is null || IsStopping || _options.LocalServer is not { IsStarting: true })
             return;

@@ -124,7 +124,7 @@ internal sealed partial class ClientStateMachine
 
     private void OnDue(ClientOperation operation)
     {
-        AwaitLocalStart(operation);
+        ExtendDeadlineWhileServerStarts(operation);
         if (operation.Caller is not null && operation is AcquireOperation acquire && _grants.OnAcquireDue(acquire))
             return;
 
@@ -150,7 +150,7 @@ internal sealed partial class ClientStateMachine
         }
 
         string failure = $"\"{acquire.Request.Names[0]}\" was not acquired because";
-        bool isBehindOwnRequests = _connection.IsServing && _operations.Unsent.IsDeferred(acquire);
+        bool isBehindOwnRequests = _connection.IsLastResponseSuccessful && _operations.Unsent.IsDeferred(acquire);
         if (!isBehindOwnRequests)
         {
             Abandon(acquire, WithProblem($"{failure} the cluster did not respond before the wait timed out."));

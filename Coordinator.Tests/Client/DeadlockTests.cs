@@ -125,6 +125,18 @@ public sealed class DeadlockTests
         Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<CallResult.Rejected>(_a.Completed[rejected]).Code);
     }
 
+    [Fact]
+    public void A_wait_that_is_being_canceled_does_not_hide_a_request_for_an_own_lock()
+    {
+        ClientStateMachineHost host = new();
+        host.AcquireNow("x");
+        host.Cancel(host.StartAcquire(Timeout.InfiniteTimeSpan, "y").Operation);
+
+        object caller = host.Submit(new AcquireOperation(new AcquireRequest { Names = ["x"], RejectsDeadlock = true }, Timeout.InfiniteTimeSpan));
+
+        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<CallResult.Rejected>(host.Completed.GetValueOrDefault(caller)).Code);
+    }
+
     private void Hold(ClientStateMachineHost host, string name, bool rejectsDeadlock = false) =>
         Assert.IsType<CallResult.Acquired>(host.Completed[Acquire(host, name, rejectsDeadlock)]);
 

@@ -138,7 +138,7 @@ internal sealed class ServerConnectionStateMachine(
     public bool IsReady => _phase == Phase.Ready;
 
     /// <summary>Whether the latest response on this connection was successful.</summary>
-    public bool IsServing => IsReady && _hasSucceeded;
+    public bool IsLastResponseSuccessful => IsReady && _hasSucceeded;
 
     /// <summary>Whether all endpoints have failed since the last response, and no local server is starting.</summary>
     public bool IsClusterUnreachable => !IsReady && _failures > options.Endpoints.Count && options.LocalServer is not { IsStarting: true };

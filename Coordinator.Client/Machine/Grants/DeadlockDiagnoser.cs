@@ -4,8 +4,8 @@ namespace Coordinator.Client.Machine;
 
 /// <summary>
 /// Diagnoses long-waiting acquire requests that might be deadlocked on this client's own locks. Such a request is
-/// logged and continues to wait, because another task might release the lock. It is rejected instead if the caller has
-/// set <c>RejectDeadlock</c>, which declares that no other task uses the session.
+/// logged and continues to wait, because another task might release the lock. If the caller has set
+/// <c>RejectDeadlock</c>, which declares that no other task uses the session, the request is rejected when it is made.
 /// </summary>
 internal sealed class DeadlockDiagnoser(
     ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, PendingOperations operations)
@@ -44,9 +44,10 @@ internal sealed class DeadlockDiagnoser(
 
     /// <summary>
     /// Returns whether the request would wait for a lock that this client holds and that no other task can release.
+    /// Another waiting caller shows that several tasks use the session.
     /// </summary>
     public static bool IsOwnDeadlock(AcquireOperation acquire, LocalWaitQueues queues) =>
-        !acquire.Request.IsConcurrent && FindOwnBlocker(acquire) is not null && !queues.HasPendingAcquires;
+        !acquire.Request.IsConcurrent && FindOwnBlocker(acquire) is not null && !queues.HasWaitingCallers;
 
     private void BeginSearches()
     {
@@ -97,7 +98,7 @@ internal sealed class DeadlockDiagnoser(
         {
             effects.Log(new ClientDiagnosticEvent.CycleFound(acquire.Request.Names[0], cycle));
         }
-        else if (acquire is { IsResolved: false, IsTrying: false })
+        else if (acquire is { IsResolved: false, IsLastAttempt: false })
         {
             (acquire.SuspectedCycle, acquire.DeadlockCheckAt) = (cycle, clock.Monotonic + 2 * options.SessionTtl);
             operations.Arm(acquire);

@@ -28,8 +28,8 @@ internal sealed class LocalWaitQueues(ClientStateMachineOptions options, ClientS
 
     public long LastArrival { get; private set; }
 
-    /// <summary>Whether any acquire request is waiting, in the client or at the server.</summary>
-    public bool HasPendingAcquires => _queues.Values.Any(queue => queue.Acquires.Count > 0 || queue.Waiting.Count > 0);
+    /// <summary>Whether any caller is waiting for any resource, in the client or at the server.</summary>
+    public bool HasWaitingCallers => _queues.Values.Any(queue => queue.Waiting.Count > 0 || queue.Acquires.Exists(acquire => acquire.Caller is not null));
 
     public long NextArrival() => ++LastArrival;
 

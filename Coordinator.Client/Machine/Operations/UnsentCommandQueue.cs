@@ -4,8 +4,11 @@ namespace Coordinator.Client.Machine;
 
 /// <summary>The commands that are waiting for a session, or for room in its request window.</summary>
 /// <remarks>
-/// Invariant: commands leave in the order of their arrival, except that they overtake the probes beyond
-/// <see cref="MaxOpenProbes"/>. A burst of acquire requests therefore does not block the client's other calls.
+/// <para>An acquire request that finds all wait slots in use becomes a probe (<see cref="AcquireOperation.IsProbe"/>),
+/// which makes one attempt without waiting. A burst of acquire requests consists mostly of probes. A try-acquire
+/// request is not a probe, and stays in this queue only until its short timeout.</para>
+/// <para>Invariant: commands leave in the order of their arrival, except that other commands overtake probes while
+/// <see cref="MaxOpenProbes"/> probes are open.</para>
 /// </remarks>
 internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
 {
@@ -51,7 +54,7 @@ internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
         return _commands.First?.Value;
     }
 
-    /// <summary>Returns whether an unsent command has had to wait because of the limit on open probes.</summary>
+    /// <summary>Returns whether an unsent command is deferred because of the limit on open probes.</summary>
     public bool IsDeferred(CommandOperation command) => command.Unsent?.List == _deferredProbes;
 
     public void OnOpened(ClientOperation operation)
