@@ -150,8 +150,7 @@ internal sealed partial class ClientStateMachine
         }
 
         string failure = $"\"{acquire.Request.Names[0]}\" was not acquired because";
-        bool isBehindOwnRequests = _connection.IsLastResponseSuccessful && _operations.Unsent.IsDeferred(acquire);
-        if (!isBehindOwnRequests)
+        if (!IsBehindOwnRequests(acquire))
         {
             Abandon(acquire, WithProblem($"{failure} the cluster did not respond before the wait timed out."));
             return;
@@ -160,6 +159,14 @@ internal sealed partial class ClientStateMachine
         string message = $"{failure} the wait timed out behind this client's earlier requests. Request fewer locks at a time, or increase the wait.";
         _callers.Complete(acquire, new CallResult.TimedOut(message, Rejection: null, IsConnected: true));
         Withdraw(acquire);
+    }
+
+    /// <summary>Returns whether a request is still unsent, although the cluster is serving this client.</summary>
+    private bool IsBehindOwnRequests(AcquireOperation acquire)
+    {
+        // Without an open session, only a probe is known to have other requests ahead of it.
+        bool isBehindOthers = acquire.Unsent is not null && (_sessions.Current is { Phase: SessionPhase.Open } || acquire.IsProbe);
+        return isBehindOthers && _connection.IsLastResponseSuccessful && _quorum.IsRecentlyConfirmed(after: acquire.ArrivedAt);
     }
 
     private string WithProblem(string message) => $"{message} {_connection.Problem}".TrimEnd();

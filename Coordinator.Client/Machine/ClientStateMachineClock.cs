@@ -45,7 +45,7 @@ internal sealed class ClientStateMachineClock(ClientStateMachineOptions options,
         _tickDue = TimeSpan.MaxValue;
     }
 
-    /// <summary>Records the start of a turn. A turn that takes long counts as a pause, as a late tick does.</summary>
+    /// <summary>Records the start of a turn. A slow turn counts as a pause, as a late tick does.</summary>
     public void BeginTurn(TimeSpan start) => _turnStart = start;
 
     /// <summary>Returns the reason for a loss if the process was paused just now, and otherwise null.</summary>

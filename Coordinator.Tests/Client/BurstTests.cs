@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Client;
 public sealed class BurstTests
 {
     private const int Burst = 5_000;
-    private const int MaxReleases = PendingOperations.MaxReleasesOnWire;
+    private const int ServerLimit = 1_024;
 
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
@@ -233,17 +233,17 @@ public sealed class BurstTests
     }
 
     [Fact]
-    public void Releases_beyond_the_limit_wait_in_order_and_keep_alives_continue()
+    public void Releases_beyond_the_limit_of_the_server_wait_in_order_and_keep_alives_continue()
     {
         ClientStateMachineHost host = new();
-        HeldGrant[] held = [.. Enumerable.Range(0, MaxReleases + 2).Select(i => host.AcquireNow($"burst/{i}").Holding)];
+        HeldGrant[] held = [.. Enumerable.Range(0, ServerLimit + 2).Select(i => host.AcquireNow($"burst/{i}").Holding)];
         host.Pass(TimeSpan.FromSeconds(3));
 
         foreach (HeldGrant holding in held)
             host.Submit(new ReleaseOperation(holding));
         ClientFrame[] sent = [.. host.Sent];
         host.Sent.Clear();
-        Assert.Equal(MaxReleases, sent.Length);
+        Assert.Equal(ServerLimit, sent.Length);
 
         host.Pass(TimeSpan.FromSeconds(0.5));
         host.RespondToKeepAlive(host.Take());
@@ -251,7 +251,7 @@ public sealed class BurstTests
         {
             Assert.Empty(host.Sent);
             host.Respond(sent[i], Outcome.Done);
-            Assert.Equal($"burst/{MaxReleases + i}", host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Name);
+            Assert.Equal($"burst/{ServerLimit + i}", host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Name);
         }
     }
 

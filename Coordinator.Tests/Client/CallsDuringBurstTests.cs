@@ -10,9 +10,6 @@ public sealed class CallsDuringBurstTests
     private const int Burst = 3_000;
     private const int WaitSlots = 4;
 
-    // The default of HttpInterfaceOptions.OpenRequestsPerConnectionMax, which applies to each kind of request.
-    private const int ServerLimit = 1_024;
-
     private static readonly TimeSpan Wait = TimeSpan.FromSeconds(30);
 
     [Fact]
@@ -46,13 +43,34 @@ public sealed class CallsDuringBurstTests
     }
 
     [Fact]
-    public void A_wait_that_ends_behind_the_burst_does_not_blame_an_earlier_outage()
+    public void Other_commands_overtake_the_probes_but_do_not_starve_them()
     {
-        ClientStateMachineHost host = StartBurst(TimeSpan.FromSeconds(1), out object[] callers);
+        UnsentCommandQueue queue = new();
+        AcquireOperation[] probes = [new("probe/0", Wait) { IsProbe = true }, new("probe/1", Wait) { IsProbe = true }];
+        AcquireOperation other = new("other", TimeSpan.Zero);
+        foreach (AcquireOperation acquire in probes.Append(other))
+            queue.Add(acquire);
+
+        Assert.Same(probes[0], queue.FindNext());
+        UnsentCommandQueue.Remove(probes[0]);
+        queue.OnOpened(probes[0]);
+        Assert.Same(other, queue.FindNext());
+
+        queue.OnClosed(probes[0]);
+        Assert.Same(probes[1], queue.FindNext());
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void A_wait_that_ends_behind_the_burst_does_not_blame_an_earlier_outage(int seconds)
+    {
+        ClientStateMachineHost host = StartBurst(TimeSpan.FromSeconds(seconds), out object[] callers);
         host.Respond(host.Take(), ErrorCode.NoQuorum);
+        host.Pass(TimeSpan.FromSeconds(0.5));
         host.Respond(host.Take(), Outcome.Granted, token: 100);
 
-        host.Pass(TimeSpan.FromSeconds(2));
+        host.Pass(TimeSpan.FromSeconds(1.5));
 
         CallResult.TimedOut timedOut = Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]);
         Assert.Contains("behind this client's earlier requests", timedOut.Message, StringComparison.Ordinal);
@@ -69,6 +87,29 @@ public sealed class CallsDuringBurstTests
         host.Pass(TimeSpan.FromSeconds(2));
 
         Assert.Equal(ErrorCode.NoQuorum, Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]).Rejection);
+    }
+
+    [Fact]
+    public void A_server_that_responded_only_before_the_burst_is_reported_as_unresponsive()
+    {
+        ClientStateMachineHost host = StartBurst(TimeSpan.FromSeconds(1), out object[] callers);
+
+        host.Pass(TimeSpan.FromSeconds(2));
+
+        Assert.Contains("did not respond", Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_lost_connection_is_reported_instead_of_an_overload_that_has_ended()
+    {
+        ClientStateMachineHost host = StartBurst(TimeSpan.FromSeconds(1), out object[] callers);
+        host.Respond(host.Take(), ErrorCode.Overloaded);
+        host.Respond(host.Take(), Outcome.Granted, token: 100);
+        host.Disconnect("The connection was reset.");
+
+        host.Pass(TimeSpan.FromSeconds(2));
+
+        Assert.EndsWith("The connection was reset.", Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -95,7 +136,7 @@ public sealed class CallsDuringBurstTests
     [Fact]
     public void Long_waits_search_for_deadlocks_a_few_at_a_time_until_all_have_searched()
     {
-        const int Waits = 3 * DeadlockDiagnoser.MaxRunningSearches;
+        const int Waits = 2 * DeadlockDiagnoser.MaxRunningSearches + 10;
         ClientStateMachineHost host = new();
         host.AcquireNow("held");
         for (int i = 0; i < Waits; i++)
@@ -118,18 +159,6 @@ public sealed class CallsDuringBurstTests
         }
 
         Assert.Equal(Waits, searched.Count);
-    }
-
-    [Fact]
-    public void A_burst_of_releases_leaves_room_for_lease_renewals_at_the_server()
-    {
-        ClientStateMachineHost host = new();
-        HeldGrant[] held = [.. Enumerable.Range(0, ServerLimit).Select(i => host.AcquireNow($"burst/{i}").Holding)];
-
-        foreach (HeldGrant holding in held)
-            host.Submit(new ReleaseOperation(holding));
-
-        Assert.InRange(host.Sent.Count, 1, ServerLimit / 2);
     }
 
     [Fact]

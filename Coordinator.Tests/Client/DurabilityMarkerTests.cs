@@ -53,7 +53,7 @@ public sealed class DurabilityMarkerTests
     }
 
     [Fact]
-    public void A_query_that_the_client_makes_for_itself_does_not_use_up_the_check_of_an_index_jump()
+    public void A_read_reports_a_rollback_although_an_internal_query_saw_the_index_jump_first()
     {
         _host.AcquireNow();
         Read(out _, seen: 0, completedAt: 70);

@@ -19,8 +19,8 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
     // A batch takes about as long as the timeouts and failed calls that one turn handles.
     private const int BatchSize = 256;
 
-    // More inputs of callers than this are a backlog, which only the loop thread handles.
-    private const int MaxWithoutBacklog = 64;
+    // Above this number, the queued inputs of callers are a backlog, which only the loop thread handles.
+    private const int BacklogThreshold = 64;
 
     private readonly object _gate = new();
     private readonly Queue<ClientLoopInput> _inputs = new();
@@ -40,7 +40,7 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
         get
         {
             lock (_gate)
-                return _inputs.Count > MaxWithoutBacklog && _frameBytes < MaxFrameBytes;
+                return _inputs.Count > BacklogThreshold && _frameBytes < MaxFrameBytes;
         }
     }
 
@@ -104,7 +104,7 @@ internal sealed class ClientLoopInputQueue(ISimulatedClientPlatform? platform = 
         _taken.Clear();
         lock (_gate)
         {
-            int count = skipsBacklog && _inputs.Count > MaxWithoutBacklog ? 0 : Math.Min(_inputs.Count, BatchSize);
+            int count = skipsBacklog && _inputs.Count > BacklogThreshold ? 0 : Math.Min(_inputs.Count, BatchSize);
             for (int i = 0; i < count; i++)
                 _taken.Add(_inputs.Dequeue());
 

@@ -20,6 +20,7 @@ internal sealed class QuorumLossDetector(
     // Whether a caller is reading the server's local state, which needs no quorum.
     private bool _showsOwnState;
     private TimeSpan _nextCheckAt = TimeSpan.MaxValue;
+    private TimeSpan _confirmedAt = TimeSpan.MinValue;
     private QueryOperation? _question;
 
     public TimeSpan QuorumCheckDue => link.IsReady && _awaitedSince is null ? _nextCheckAt : TimeSpan.MaxValue;
@@ -68,8 +69,12 @@ internal sealed class QuorumLossDetector(
     /// <summary>Records that the client sent a request that needs a quorum.</summary>
     public void Expect() => _awaitedSince ??= clock.Monotonic;
 
+    /// <summary>Returns whether a quorum responded recently, and later than <paramref name="after"/>.</summary>
+    public bool IsRecentlyConfirmed(TimeSpan after) => _confirmedAt > Later(after, clock.Monotonic - options.ResponseTimeout);
+
     public void OnQuorumConfirmed()
     {
+        _confirmedAt = clock.Monotonic;
         _awaitedSince = null;
         _nextCheckAt = _showsOwnState ? clock.Monotonic + ClientStateMachineOptions.QuorumCheckInterval : TimeSpan.MaxValue;
         if (link.CutOffs == 0)

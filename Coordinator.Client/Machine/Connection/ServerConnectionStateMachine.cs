@@ -56,9 +56,6 @@ internal sealed class ServerConnectionStateMachine(
     // The latest rejection, its time, and the number of failed connections at that time.
     private (ErrorCode Code, string Text, TimeSpan At, int Failures)? _rejection;
 
-    // Whether a request has succeeded since the latest rejection or connection failure.
-    private bool _hasSucceeded;
-
     // The number of outstanding responses that are expected promptly.
     private int _expected;
 
@@ -137,8 +134,8 @@ internal sealed class ServerConnectionStateMachine(
 
     public bool IsReady => _phase == Phase.Ready;
 
-    /// <summary>Whether the latest response on this connection was successful.</summary>
-    public bool IsLastResponseSuccessful => IsReady && _hasSucceeded;
+    /// <summary>Whether a request has succeeded since the latest rejection or connection failure.</summary>
+    public bool IsLastResponseSuccessful { get; private set; }
 
     /// <summary>Whether all endpoints have failed since the last response, and no local server is starting.</summary>
     public bool IsClusterUnreachable => !IsReady && _failures > options.Endpoints.Count && options.LocalServer is not { IsStarting: true };
@@ -296,7 +293,7 @@ internal sealed class ServerConnectionStateMachine(
     {
         if (_rejection is { } rejection)
             _rejection = rejection with { Failures = 0 };
-        _hasSucceeded = true;
+        IsLastResponseSuccessful = true;
         _failures = 0;
         _rejections = 0;
         _problem = "";
@@ -324,7 +321,7 @@ internal sealed class ServerConnectionStateMachine(
 
     private void NoteRejection(ErrorCode code, string message)
     {
-        _hasSucceeded = false;
+        IsLastResponseSuccessful = false;
         _rejection = (code, Attribute(CoordinatorExceptionFactory.Describe(code, message)), clock.Monotonic, _failures);
     }
 
@@ -339,7 +336,12 @@ internal sealed class ServerConnectionStateMachine(
         _problem = Attribute(reason);
         effects.Log(new ClientDiagnosticEvent.NotConnected(options.NameOf(Endpoint), reason, _failures > options.Endpoints.Count));
         _phase = Phase.Idle;
-        _hasSucceeded = false;
+
+        // The server has served a request since its latest rejection, so this failure is the more likely cause.
+        if (IsLastResponseSuccessful)
+            _rejection = null;
+        IsLastResponseSuccessful = false;
+
         _failures++;
         // After a move, return to the previous server. The next endpoint can be the server that has just failed, and a
         // stalled server accepts a connection and then costs a whole timeout.

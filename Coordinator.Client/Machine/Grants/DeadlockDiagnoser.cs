@@ -14,7 +14,7 @@ internal sealed class DeadlockDiagnoser(
     /// The number of searches that run at a time. Their queries count toward the server's limit on open requests. One
     /// search for each waiting request would exhaust that limit.
     /// </summary>
-    public const int MaxRunningSearches = 16;
+    public const int MaxRunningSearches = 256;
 
     private readonly Queue<AcquireOperation> _awaitingSearch = new();
     private int _runningSearches;

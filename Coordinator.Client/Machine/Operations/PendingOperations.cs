@@ -18,10 +18,10 @@ internal sealed class PendingOperations(
     public const int MaxAbandonedResends = 16;
 
     /// <summary>
-    /// The number of releases that are in flight at a time. Further releases wait in the client, because they would
-    /// delay the keep-alives. The other half of the server's limit remains for requests such as lease renewals.
+    /// The number of releases that a server accepts at a time on one connection. Further releases wait in the client,
+    /// because they and their rejections would delay the keep-alives on that connection.
     /// </summary>
-    public const int MaxReleasesOnWire = 512;
+    private const int MaxReleasesOnWire = 1_024;
 
     private readonly List<ClientOperation> _abandonedResends = [];
     private readonly TimerHeap<ClientOperation> _timers = new();

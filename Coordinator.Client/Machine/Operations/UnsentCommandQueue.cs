@@ -7,8 +7,8 @@ namespace Coordinator.Client.Machine;
 /// <para>An acquire request that finds all wait slots in use becomes a probe (<see cref="AcquireOperation.IsProbe"/>),
 /// which makes one attempt without waiting. A burst of acquire requests consists mostly of probes. A try-acquire
 /// request is not a probe, and stays in this queue only until its short timeout.</para>
-/// <para>Invariant: commands leave in the order of their arrival, except that other commands overtake probes while
-/// <see cref="MaxOpenProbes"/> probes are open.</para>
+/// <para>Invariant: the probes keep their order, and so do the other commands. Those commands overtake the probes,
+/// except that one probe can always be open.</para>
 /// </remarks>
 internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
 {
@@ -18,20 +18,18 @@ internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
     /// </summary>
     public const int MaxOpenProbes = 512;
 
-    private readonly LinkedList<CommandOperation> _commands = new();
-
-    // The probes that were deferred because MaxOpenProbes was reached. They are older than all other commands.
-    private readonly LinkedList<CommandOperation> _deferredProbes = new();
+    private readonly LinkedList<CommandOperation> _probes = new();
+    private readonly LinkedList<CommandOperation> _otherCommands = new();
 
     // A probe is open from its first send until it leaves PendingOperations, which includes the delays before retries.
     private int _openProbes;
 
-    public int Count => _deferredProbes.Count + _commands.Count;
+    public int Count => _otherCommands.Count + _probes.Count;
 
-    /// <summary>The oldest command, even if it cannot be sent yet.</summary>
-    public CommandOperation? First => (_deferredProbes.First ?? _commands.First)?.Value;
+    /// <summary>Any command, even if it cannot be sent yet.</summary>
+    public CommandOperation? First => (_otherCommands.First ?? _probes.First)?.Value;
 
-    public void Add(CommandOperation command) => command.Unsent = _commands.AddLast(command);
+    public void Add(CommandOperation command) => command.Unsent = (CountsAsProbe(command) ? _probes : _otherCommands).AddLast(command);
 
     public static void Remove(CommandOperation command)
     {
@@ -39,23 +37,18 @@ internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
         command.Unsent = null;
     }
 
-    /// <summary>Returns the oldest command that can be sent, or <see langword="null"/> if there is none.</summary>
+    /// <summary>Returns the command to send next, or <see langword="null"/> if none can be sent.</summary>
     public CommandOperation? FindNext()
     {
-        if (_openProbes < MaxOpenProbes)
-            return First;
+        // Without this exception, a steady load of other commands would starve the probes.
+        if (_openProbes == 0 && _probes.First is { } onlyProbe)
+            return onlyProbe.Value;
 
-        while (_commands.First is { } head && CountsAsProbe(head.Value))
-        {
-            _commands.Remove(head);
-            _deferredProbes.AddLast(head);
-        }
+        if (_otherCommands.First is { } command)
+            return command.Value;
 
-        return _commands.First?.Value;
+        return _openProbes < MaxOpenProbes ? _probes.First?.Value : null;
     }
-
-    /// <summary>Returns whether an unsent command is deferred because of the limit on open probes.</summary>
-    public bool IsDeferred(CommandOperation command) => command.Unsent?.List == _deferredProbes;
 
     public void OnOpened(ClientOperation operation)
     {
@@ -69,7 +62,7 @@ internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
             _openProbes--;
     }
 
-    public IEnumerator<CommandOperation> GetEnumerator() => _deferredProbes.Concat(_commands).GetEnumerator();
+    public IEnumerator<CommandOperation> GetEnumerator() => _otherCommands.Concat(_probes).GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 

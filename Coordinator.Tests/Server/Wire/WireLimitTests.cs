@@ -210,6 +210,25 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Reaching_the_limit_of_releases_does_not_block_a_lease_renewal()
+    {
+        using WireTestClient client = await _silo.ConnectAsync();
+        long session = await WireConnectionTests.CreateSessionAsync(client, 1);
+        TaskCompletionSource<CommandAnswer> gate = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        _silo.Group.Executing = (command, _) => command.RenewLease is null ? gate.Task : Task.FromResult(new CommandAnswer { Result = new CommandResult() });
+        await client.SendAsync([.. Enumerable.Range(2, 3).Select(i =>
+            new ClientFrame { CorrelationId = i, Command = new Command { SessionId = session, ReleaseLock = new ReleaseLock { Name = $"l{i}" } } })]);
+
+        ServerFrame renewed = await client.RequestAsync(new ClientFrame
+        {
+            CorrelationId = 5,
+            Command = new Command { RenewLease = new RenewLease { Name = "l", LeaseId = 7 } },
+        });
+        Assert.Equal((5, ErrorCode.Ok), (renewed.CorrelationId, renewed.Command.Result.Error));
+        gate.SetResult(new CommandAnswer { Result = new CommandResult() });
+    }
+
+    [Fact]
     public async Task A_keep_alive_beyond_the_session_limit_is_rejected_with_TooManySessions()
     {
         using WireTestClient client = await _silo.ConnectAsync();

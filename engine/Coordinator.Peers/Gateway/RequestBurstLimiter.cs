@@ -70,7 +70,7 @@ internal sealed class RequestBurstLimiter(Func<Task<bool>> reachLeader, Action<T
 
     /// <summary>Executes a request when it is its turn.</summary>
     /// <param name="canWait">Whether the request can wait for a lock.</param>
-    /// <param name="request">The first argument of <paramref name="execute"/>, which then needs no closure.</param>
+    /// <param name="request">The state to pass to <paramref name="execute"/>. Passing it avoids a closure.</param>
     /// <param name="execute">Receives <see langword="false"/> if the request must fail for lack of a leader.</param>
     public async Task<T> RunAsync<TRequest, T>(
         long session, bool canWait, TRequest request, Func<TRequest, bool, CancellationToken, Task<T>> execute, CancellationToken abandoned)

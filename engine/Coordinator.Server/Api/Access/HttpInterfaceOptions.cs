@@ -89,8 +89,8 @@ public sealed class HttpInterfaceOptions
 
     /// <summary>Gets or sets the maximum number of pending requests on one WebSocket connection.</summary>
     /// <remarks>
-    /// The limit applies separately to four categories, so that no category can block another: ordinary requests,
-    /// acquire requests that wait, requests that release or cancel, and keep-alives.
+    /// The limit applies separately to these categories, so that no category can block another: ordinary requests,
+    /// acquire requests that wait, releases, cancellations, lease renewals and keep-alives.
     /// </remarks>
     /// <value>The default is 1,024.</value>
     public int OpenRequestsPerConnectionMax { get; set; } = 1024;

@@ -21,6 +21,7 @@ internal sealed class PendingRequestLimiter(HttpInterfaceOptions options)
         ClientFrame.BodyOneofCase.Watch => PendingRequestKind.Watch,
         ClientFrame.BodyOneofCase.Command when frame.Command.AcquireLock is { WaitUs: not 0 } => PendingRequestKind.Wait,
         ClientFrame.BodyOneofCase.Command when frame.Command.CancelWait is not null => PendingRequestKind.Cancel,
+        ClientFrame.BodyOneofCase.Command when frame.Command.RenewLease is not null => PendingRequestKind.Renewal,
         ClientFrame.BodyOneofCase.Command when RequestRateLimiter.IsReturn(frame.Command.OperationCase) => PendingRequestKind.Return,
         _ => PendingRequestKind.Request,
     };

@@ -104,8 +104,11 @@ internal enum PendingRequestKind
     /// </summary>
     Wait,
 
-    /// <summary>A request that releases a lock or other resource, or renews a lease.</summary>
+    /// <summary>A request that releases a lock or other resource.</summary>
     Return,
+
+    /// <summary>A request that renews a lease. A burst of releases must not cause the lease to expire.</summary>
+    Renewal,
 
     /// <summary>A request that cancels another. It can wait during a burst, and must not block releases.</summary>
     Cancel,
