@@ -164,9 +164,14 @@ internal sealed partial class ClientStateMachine
     /// <summary>Returns whether a request is still unsent, although the cluster is serving this client.</summary>
     private bool IsBehindOwnRequests(AcquireOperation acquire)
     {
-        // Without an open session, only a probe is known to have other requests ahead of it.
-        bool isBehindOthers = acquire.Unsent is not null && (_sessions.Current is { Phase: SessionPhase.Open } || acquire.IsProbe);
-        return isBehindOthers && _connection.IsLastResponseSuccessful && _quorum.IsRecentlyConfirmed(after: acquire.ArrivedAt);
+        bool isUnsent = acquire.Unsent is not null || _operations.IsHeld(acquire);
+        bool awaitsFirstSession = !_sessions.IsAnyAlive;
+        if (!isUnsent || awaitsFirstSession)
+            return false;
+
+        // A response early in the wait might have been in transit when the server stopped responding.
+        TimeSpan middleOfWait = acquire.ArrivedAt + (_clock.Monotonic - acquire.ArrivedAt) / 2;
+        return _connection.IsLastResponseSuccessful && _quorum.IsRecentlyConfirmed(after: middleOfWait);
     }
 
     private string WithProblem(string message) => $"{message} {_connection.Problem}".TrimEnd();

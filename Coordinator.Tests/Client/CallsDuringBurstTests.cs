@@ -67,10 +67,10 @@ public sealed class CallsDuringBurstTests
     {
         ClientStateMachineHost host = StartBurst(TimeSpan.FromSeconds(seconds), out object[] callers);
         host.Respond(host.Take(), ErrorCode.NoQuorum);
-        host.Pass(TimeSpan.FromSeconds(0.5));
+        host.Pass(TimeSpan.FromSeconds(1.5));
         host.Respond(host.Take(), Outcome.Granted, token: 100);
 
-        host.Pass(TimeSpan.FromSeconds(1.5));
+        host.Pass(TimeSpan.FromSeconds(0.5));
 
         CallResult.TimedOut timedOut = Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]);
         Assert.Contains("behind this client's earlier requests", timedOut.Message, StringComparison.Ordinal);
@@ -90,11 +90,13 @@ public sealed class CallsDuringBurstTests
     }
 
     [Fact]
-    public void A_server_that_responded_only_before_the_burst_is_reported_as_unresponsive()
+    public void A_server_that_responded_only_at_the_start_of_the_burst_is_reported_as_unresponsive()
     {
         ClientStateMachineHost host = StartBurst(TimeSpan.FromSeconds(1), out object[] callers);
+        host.Pass(TimeSpan.FromSeconds(0.1));
+        host.Respond(host.Take(), Outcome.Granted, token: 100);
 
-        host.Pass(TimeSpan.FromSeconds(2));
+        host.Pass(TimeSpan.FromSeconds(1.9));
 
         Assert.Contains("did not respond", Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]).Message, StringComparison.Ordinal);
     }
@@ -110,6 +112,22 @@ public sealed class CallsDuringBurstTests
         host.Pass(TimeSpan.FromSeconds(2));
 
         Assert.EndsWith("The connection was reset.", Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_later_timeout_does_not_report_an_overload_that_has_ended()
+    {
+        ClientStateMachineHost host = new();
+        host.AcquireNow("held");
+        var (_, _, rejected) = host.StartAcquire(Wait, "rejected");
+        host.Respond(rejected, ErrorCode.Overloaded);
+        host.Pass(TimeSpan.FromSeconds(3));
+        host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, token: 100);
+
+        var (_, caller, _) = host.StartAcquire(TimeSpan.Zero, "late");
+        host.Pass(TimeSpan.FromSeconds(2));
+
+        Assert.EndsWith("before the wait timed out.", Assert.IsType<CallResult.TimedOut>(host.Completed[caller]).Message, StringComparison.Ordinal);
     }
 
     [Fact]

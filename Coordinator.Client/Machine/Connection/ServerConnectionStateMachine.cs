@@ -121,9 +121,8 @@ internal sealed class ServerConnectionStateMachine(
     public int CutOffs { get; set; }
 
     /// <summary>
-    /// Whether the latest rejection is recent enough to report as the cause of a request timeout. Later successful
-    /// requests do not affect the result. A rejection stops being recent once connections to all endpoints have
-    /// subsequently failed.
+    /// Whether the latest rejection is recent enough to report as the cause of a request timeout. A rejection stops
+    /// being recent once connections to all endpoints have subsequently failed.
     /// </summary>
     private bool IsRejectionRecent => _rejection is { } rejection && clock.Monotonic - rejection.At <= options.RequestTimeout
         && _failures - rejection.Failures <= options.Endpoints.Count;
@@ -291,8 +290,10 @@ internal sealed class ServerConnectionStateMachine(
     /// <summary>Resets the failure counts after a successful response.</summary>
     public void OnSuccess()
     {
+        // A request that is still being rejected would have been retried, and rejected again, by now.
         if (_rejection is { } rejection)
-            _rejection = rejection with { Failures = 0 };
+            _rejection = clock.Monotonic - rejection.At > options.ResponseTimeout ? null : rejection with { Failures = 0 };
+
         IsLastResponseSuccessful = true;
         _failures = 0;
         _rejections = 0;
