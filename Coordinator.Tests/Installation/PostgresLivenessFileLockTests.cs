@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Coordinator.Installation.Postgres;
+using Coordinator.Peers;
 
 namespace Coordinator.Tests.Installation;
 
@@ -23,24 +24,25 @@ public sealed class PostgresLivenessFileLockTests
             // Pretend that the processes run in another container.
             await File.WriteAllTextAsync(Path.Combine(folder, "postgres.server.space"), "another", timeout.Token);
             Assert.True(processes.AreElsewhere);
-            first.Kill(entireProcessTree: true);
+            first.KillTree();
             await first.WaitForExitAsync(timeout.Token);
             Assert.True(processes.AreElsewhere);
-            second.Kill(entireProcessTree: true);
+            second.KillTree();
             while (processes.AreElsewhere)
                 await Task.Delay(10, timeout.Token);
         }
         finally
         {
-            first.Kill(entireProcessTree: true);
-            second.Kill(entireProcessTree: true);
+            first.KillTree();
+            second.KillTree();
             Directory.Delete(folder, recursive: true);
         }
     }
 
     private static Process Start(PostgresLivenessFileLock processes, string folder, string name)
     {
-        var start = new ProcessStartInfo("sh", ["-c", $"touch {Path.Combine(folder, name)}; sleep 600"]);
+        // Use only built-in commands. A process that the shell starts while it is being killed could keep the lock.
+        var start = new ProcessStartInfo("sh", ["-c", $": > {Path.Combine(folder, name)}; read -r line"]) { RedirectStandardInput = true };
         processes.HoldBy(start);
         return Process.Start(start)!;
     }
