@@ -12,6 +12,7 @@ internal static class LockThroughputBenchmark
     private const int ManyWorkers = 100;
     private const int ColdSeconds = 10;
     private const int Seconds = 3;
+    private const string OtherBuild = "the baseline";
 
     private static readonly int[] Workers = [1, ManyWorkers];
 
@@ -32,7 +33,7 @@ internal static class LockThroughputBenchmark
         [
             new(LockImplementation.DistributedLock, LockImplementation.DistributedLock, database.ConnectionString),
             new(LockImplementation.InApplication, LockImplementation.InApplication, database.ConnectionString),
-            new("the baseline", LockImplementation.InApplication, $"{database.ConnectionString};Database=baseline", baseline),
+            new(OtherBuild, LockImplementation.InApplication, $"{database.ConnectionString};Database=baseline", baseline),
         ],
         stopped);
 
@@ -88,7 +89,7 @@ internal static class LockThroughputBenchmark
         await subject.MeasureAsync(1, seconds, stopped);
     }
 
-    /// <summary>Prints one line for each subject. The first subject is the baseline.</summary>
+    /// <summary>Prints one line for each subject. The ratios refer to the first subject.</summary>
     private static void Print(List<Subject> subjects, int workers, List<Result>[] results)
     {
         foreach ((Subject subject, List<Result> own) in subjects.Zip(results))
@@ -98,6 +99,12 @@ internal static class LockThroughputBenchmark
                 $"{subject.Name,-26}{workers,8}{BenchmarkTargetResult.Median(own.Select(one => one.Rate)),9:F0}"
                 + $"{BenchmarkTargetResult.Median(own.Select(one => one.P50)),9:F2}"
                 + $"{BenchmarkTargetResult.Median(own.Zip(results[0], (a, b) => a.Rate / b.Rate)),8:F2}"));
+        }
+
+        if (subjects[^1].Name == OtherBuild)
+        {
+            PairedRatio ratio = PairedRatio.Of(results[^2].Select(one => one.Rate), results[^1].Select(one => one.Rate));
+            Console.WriteLine($"  This build divided by the baseline: {ratio}");
         }
     }
 
