@@ -170,7 +170,7 @@ internal sealed partial class ClientStateMachine
 
         _operations.OnDisconnected();
         foreach (ClientOperation relayed in _operations.All.Where(operation => operation is RelayedOperation { Sends: > 0 }).ToArray())
-            Abandon(relayed, "The connection was closed.");
+            Abandon(relayed, "The connection was closed.", _connection.Rejection);
         foreach (Session session in _sessions)
             session.IsCreateOnWire = false;
     }

@@ -69,7 +69,7 @@ internal sealed partial class ClientStateMachine
         if (operation is ReleaseOperation { Caller: null } passed)
             operation = passed.Holding.Releasing.Find(release => release.Caller is not null) ?? operation;
         if (operation.Caller is not null)
-            Abandon(operation, reason);
+            Abandon(operation, reason, _connection.Rejection);
 
         Work();
     }
@@ -143,40 +143,39 @@ internal sealed partial class ClientStateMachine
 
     private void TimeOut(ClientOperation operation)
     {
-        if (operation is not AcquireOperation acquire || _clock.Monotonic < acquire.WaitEnd)
-        {
-            Abandon(operation, WithProblem($"The cluster did not respond within {DurationFormat.Of(_options.RequestTimeout)}."));
-            return;
-        }
-
-        string failure = $"\"{acquire.Request.Names[0]}\" was not acquired because";
-        if (!IsBehindOwnRequests(acquire))
-        {
-            Abandon(acquire, WithProblem($"{failure} the cluster did not respond before the wait timed out."));
-            return;
-        }
-
-        string message = $"{failure} the wait timed out behind this client's earlier requests. Request fewer locks at a time, or increase the wait.";
-        _callers.Complete(acquire, new CallResult.TimedOut(message, Rejection: null, IsConnected: true));
-        Withdraw(acquire);
+        if (IsBehindOwnRequests(operation))
+            Abandon(operation, DescribeOwnBacklog(operation), rejection: null);
+        else
+            Abandon(operation, $"{DescribeMissingResponse(operation)} {_connection.Problem}".TrimEnd(), _connection.Rejection);
     }
 
     /// <summary>Returns whether a request is still unsent, although the cluster is serving this client.</summary>
-    private bool IsBehindOwnRequests(AcquireOperation acquire)
+    private bool IsBehindOwnRequests(ClientOperation operation)
     {
-        bool isUnsent = acquire.Unsent is not null || _operations.IsHeld(acquire);
+        bool isUnsent = operation is CommandOperation { Unsent: not null } || _operations.IsHeld(operation);
         bool awaitsFirstSession = !_sessions.IsAnyAlive;
         if (!isUnsent || awaitsFirstSession)
             return false;
 
         // A response early in the wait might have been in transit when the server stopped responding.
-        TimeSpan middleOfWait = acquire.ArrivedAt + (_clock.Monotonic - acquire.ArrivedAt) / 2;
-        return _connection.IsLastResponseSuccessful && _quorum.IsRecentlyConfirmed(after: middleOfWait);
+        TimeSpan waited = operation is AcquireOperation acquire ? _clock.Monotonic - acquire.ArrivedAt : _options.RequestTimeout;
+        return _connection.IsLastResponseSuccessful && _quorum.IsRecentlyConfirmed(after: _clock.Monotonic - waited / 2);
     }
 
-    private string WithProblem(string message) => $"{message} {_connection.Problem}".TrimEnd();
+    private string DescribeOwnBacklog(ClientOperation operation) => operation is AcquireOperation acquire && HasWaitEnded(acquire)
+        ? $"\"{acquire.Request.Names[0]}\" was not acquired because the wait timed out behind this client's earlier requests. "
+            + "Request fewer locks at a time, or increase the wait."
+        : $"The request timed out after {DurationFormat.Of(_options.RequestTimeout)} behind this client's earlier requests. "
+            + "Make fewer requests at a time, or increase RequestTimeout.";
 
-    private void Abandon(ClientOperation operation, string problem)
+    private string DescribeMissingResponse(ClientOperation operation) => operation is AcquireOperation acquire && HasWaitEnded(acquire)
+        ? $"\"{acquire.Request.Names[0]}\" was not acquired because the cluster did not respond before the wait timed out."
+        : $"The cluster did not respond within {DurationFormat.Of(_options.RequestTimeout)}.";
+
+    private bool HasWaitEnded(AcquireOperation acquire) => _clock.Monotonic >= acquire.WaitEnd;
+
+    /// <param name="rejection">The server's rejection that caused the timeout, if there is one.</param>
+    private void Abandon(ClientOperation operation, string problem, ErrorCode? rejection)
     {
         _callers.Complete(operation, operation switch
         {
@@ -190,7 +189,7 @@ internal sealed partial class ClientStateMachine
                 or RelayedOperation { Sends: > 0 } =>
                 new CallResult.OutcomeUnknown($"{problem} The request was sent and may or may not have been applied."),
             ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new CallResult.Released(),
-            _ => new CallResult.TimedOut(problem, _connection.Rejection, _connection.IsReady),
+            _ => new CallResult.TimedOut(problem, rejection, _connection.IsReady),
         });
         Withdraw(operation);
     }

@@ -101,6 +101,30 @@ public sealed class CallsDuringBurstTests
         Assert.Contains("did not respond", Assert.IsType<CallResult.TimedOut>(host.Completed[callers[^1]]).Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(true, "behind this client's earlier requests")]
+    [InlineData(false, "did not respond")]
+    public void A_read_or_write_that_times_out_behind_releases_names_the_cause(bool isServerResponding, string cause)
+    {
+        ClientStateMachineHost host = new();
+        HeldGrant[] grants = [.. Enumerable.Range(0, Burst).Select(i => host.AcquireNow($"burst/{i}", token: 100 + i).Holding)];
+        foreach (HeldGrant grant in grants)
+            host.Submit(new ReleaseOperation(grant));
+        object read = host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "key" } }));
+        object write = host.Submit(new WriteOperation(new Command { PutConfig = new PutConfig { Key = "key" } }));
+
+        Queue<ClientFrame> releases = new();
+        for (int second = 0; second < host.Options.RequestTimeout.TotalSeconds; second++)
+        {
+            if (isServerResponding || second == 0)
+                RespondToKeepAlivesAndSomeReleases(host, releases);
+            host.Pass(TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Contains(cause, Assert.IsType<CallResult.TimedOut>(host.Completed[read]).Message, StringComparison.Ordinal);
+        Assert.Contains(cause, Assert.IsType<CallResult.TimedOut>(host.Completed[write]).Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void A_lost_connection_is_reported_instead_of_an_overload_that_has_ended()
     {
@@ -180,6 +204,23 @@ public sealed class CallsDuringBurstTests
     }
 
     [Fact]
+    public void A_request_that_reaches_the_server_late_also_searches_for_a_deadlock()
+    {
+        ClientStateMachineHost host = new(maxOpenRequests: 1);
+        host.AcquireNow("held");
+        var (_, _, first) = host.StartAcquire(Wait, "first");
+        var (_, _, probe) = host.StartAcquire(Wait, "late");
+        host.Respond(probe, ErrorCode.LockNotAcquired);
+        PassWhileLocksAreHeld(host, host.Options.LongWait + TimeSpan.FromSeconds(1));
+
+        host.Respond(first, Outcome.Granted, token: 100);
+        long late = host.TakeNext(frame => frame.Command?.AcquireLock is { Name: "late", WaitUs: > 0 }).Command.RequestId;
+        List<long> searched = PassWhileLocksAreHeld(host, host.Options.LongWait);
+
+        Assert.Equal([late], searched);
+    }
+
+    [Fact]
     public void A_pause_during_a_turn_does_not_count_against_the_server()
     {
         ClientStateMachineHost host = new();
@@ -205,6 +246,45 @@ public sealed class CallsDuringBurstTests
         host.AcquireNow("held");
         callers = [.. Enumerable.Range(0, Burst).Select(i => host.Submit(new AcquireOperation($"burst/{i}", wait)))];
         return host;
+    }
+
+    private static void RespondToKeepAlivesAndSomeReleases(ClientStateMachineHost host, Queue<ClientFrame> releases)
+    {
+        while (host.Sent.TryDequeue(out ClientFrame? frame))
+        {
+            if (frame.KeepAlive is not null)
+                host.RespondToKeepAlive(frame);
+            else
+                releases.Enqueue(frame);
+        }
+
+        // At this rate, each sent release gets its response in time, but the whole burst takes 20 s.
+        for (int i = 0; i < Burst / 20; i++)
+            host.Respond(releases.Dequeue(), Outcome.Done);
+    }
+
+    /// <returns>The IDs of the requests that searched for a deadlock.</returns>
+    private static List<long> PassWhileLocksAreHeld(ClientStateMachineHost host, TimeSpan time)
+    {
+        List<long> searched = [];
+        for (int second = 0; second < time.TotalSeconds; second++)
+        {
+            host.Pass(TimeSpan.FromSeconds(1));
+            while (host.Sent.TryDequeue(out ClientFrame? frame))
+            {
+                if (frame.KeepAlive is not null)
+                    host.RespondToKeepAlive(frame);
+                else if (frame.Query is not null)
+                    host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = new QueryAnswer() });
+                else if (frame.Command?.AcquireLock is { WaitUs: 0 })
+                    host.Respond(frame, ErrorCode.LockNotAcquired);
+
+                if (frame.Query?.GetWait is { } wait)
+                    searched.Add(wait.RequestId);
+            }
+        }
+
+        return searched;
     }
 
     /// <summary>Stands for a backlog of calls. Only the client's own threads see the delay.</summary>

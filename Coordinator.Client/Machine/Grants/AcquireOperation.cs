@@ -62,6 +62,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// </summary>
     public TimeSpan DeadlockCheckAt { get; set; } = TimeSpan.MaxValue;
 
+    /// <summary>Whether the deadlock check was due before the request waited at the server.</summary>
+    public bool IsDeadlockCheckPostponed { get; set; }
+
     /// <summary>The wait cycle that the previous search found, or <see langword="null"/> if none was found.</summary>
     public string? SuspectedCycle { get; set; }
 

@@ -25,11 +25,23 @@ internal sealed class DeadlockDiagnoser(
         {
             effects.Log(new ClientDiagnosticEvent.OwnHoldingAwaited(held.Name, held.Token, held.Request.Label));
         }
+        else if (acquire.Session is null || acquire.IsProbe)
+        {
+            // The cluster can report only the waits that it has queued.
+            acquire.IsDeadlockCheckPostponed = true;
+        }
         else if (CanBeInCycle(acquire))
         {
             _awaitingSearch.Enqueue(acquire);
             BeginSearches();
         }
+    }
+
+    /// <summary>Schedules a postponed check when the request starts to wait at the server.</summary>
+    public void OnWaitSent(AcquireOperation acquire)
+    {
+        if (acquire.IsDeadlockCheckPostponed)
+            (acquire.IsDeadlockCheckPostponed, acquire.DeadlockCheckAt) = (false, clock.Monotonic + options.LongWait);
     }
 
     // Skip elections, because a candidate is expected to wait for the leader and continues its other work.

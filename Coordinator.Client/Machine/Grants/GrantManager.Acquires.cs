@@ -185,6 +185,9 @@ internal sealed partial class GrantManager
     {
         bool isWaiting = acquire.Frame!.Command.AcquireLock.WaitUs > 0;
         acquire.CancelAt = isWaiting ? acquire.WaitEnd + options.WaitGrace : TimeSpan.MaxValue;
+        if (isWaiting)
+            _deadlocks.OnWaitSent(acquire);
+
         // Once sent, a request without a wait limit has no timeout and lasts as long as its session.
         TimeSpan end = acquire.WaitEnd > clock.Monotonic ? acquire.WaitEnd : clock.Monotonic;
         // A request that starts a job run also has no timeout. If the client gave up too early, the cluster might grant
