@@ -229,7 +229,7 @@ public sealed class BurstTests
         host.Pass(TimeSpan.FromSeconds(2));
 
         Assert.DoesNotContain(caller, host.Completed.Keys);
-        Assert.Equal("Open requests of this client: 1.", Assert.Single(host.Logged.OfType<ClientDiagnosticEvent.ClusterAwaited>()).Reason);
+        Assert.Equal("Open requests of this client: 2.", Assert.Single(host.Logged.OfType<ClientDiagnosticEvent.ClusterAwaited>()).Reason);
     }
 
     [Fact]

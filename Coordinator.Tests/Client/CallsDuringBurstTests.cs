@@ -43,6 +43,76 @@ public sealed class CallsDuringBurstTests
     }
 
     [Fact]
+    public void Requests_that_a_full_session_rejects_keep_their_turn()
+    {
+        ClientStateMachineHost host = StartBurst(Wait, out _);
+        ClientFrame[] rejected = [.. host.Sent];
+        host.Sent.Clear();
+
+        foreach (ClientFrame frame in rejected)
+            host.Respond(frame, ErrorCode.TooManyHoldings);
+        host.Respond(host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+
+        Assert.Equal(
+            rejected.Select(frame => frame.Command.AcquireLock.Name).Order(), host.Sent.Select(frame => frame.Command.AcquireLock.Name).Order());
+    }
+
+    [Fact]
+    public void A_request_without_a_wait_limit_outlasts_a_change_of_the_session()
+    {
+        ClientStateMachineHost host = new(maxOpenRequests: WaitSlots);
+        host.AcquireNow("held");
+        object[] callers = [.. Enumerable.Range(0, Burst).Select(i => host.Submit(new AcquireOperation($"burst/{i}", Timeout.InfiniteTimeSpan)))];
+        Queue<ClientFrame> acquires = new();
+        for (int second = 1; second < host.Options.RequestTimeout.TotalSeconds; second++)
+        {
+            host.Pass(TimeSpan.FromSeconds(1));
+            RespondToKeepAlives(host, acquires);
+            host.Respond(acquires.Dequeue(), Outcome.Granted, token: 100 + second);
+        }
+
+        host.Respond(acquires.Dequeue(), ErrorCode.TooManyHoldings);
+        host.Pass(TimeSpan.FromSeconds(1));
+
+        Assert.DoesNotContain(callers[^1], host.Completed.Keys);
+    }
+
+    [Fact]
+    public void A_burst_of_disposed_handles_repeats_only_its_first_releases()
+    {
+        ClientStateMachineHost host = new();
+        foreach (HeldGrant grant in AcquireBurst(host))
+            host.Submit(new ReleaseOperation(grant) { Mode = ReleaseMode.Ordered });
+
+        int responses = 0;
+        for (; host.Sent.TryDequeue(out ClientFrame? frame); responses++)
+        {
+            Outcome outcome = frame.Command.ReleaseLock.Mode == ReleaseMode.Ordered ? Outcome.Ordered : Outcome.Done;
+            CommandAnswer response = new() { Result = new CommandResult { Outcome = outcome }, Position = new Position { Term = 1 } };
+            host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Command = response });
+            host.Pass(TimeSpan.FromMilliseconds(0.5));
+        }
+
+        Assert.InRange(responses, Burst, Burst + PendingOperations.MaxActiveReleases);
+        Assert.False(host.Machine.HasOpenReleases);
+    }
+
+    [Fact]
+    public void Releases_that_were_requested_without_a_connection_are_not_all_sent_at_once()
+    {
+        ClientStateMachineHost host = new();
+        HeldGrant[] grants = AcquireBurst(host);
+        host.Disconnect();
+        foreach (HeldGrant grant in grants)
+            host.Submit(new ReleaseOperation(grant));
+
+        host.PassTicking(TimeSpan.FromSeconds(1));
+        host.Connect();
+
+        Assert.Equal(PendingOperations.MaxActiveReleases, host.Sent.Count(frame => frame.Command?.ReleaseLock is not null));
+    }
+
+    [Fact]
     public void Other_commands_overtake_the_probes_but_do_not_starve_them()
     {
         UnsentCommandQueue queue = new();
@@ -107,8 +177,7 @@ public sealed class CallsDuringBurstTests
     public void A_read_or_write_that_times_out_behind_releases_names_the_cause(bool isServerResponding, string cause)
     {
         ClientStateMachineHost host = new();
-        HeldGrant[] grants = [.. Enumerable.Range(0, Burst).Select(i => host.AcquireNow($"burst/{i}", token: 100 + i).Holding)];
-        foreach (HeldGrant grant in grants)
+        foreach (HeldGrant grant in AcquireBurst(host))
             host.Submit(new ReleaseOperation(grant));
         object read = host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "key" } }));
         object write = host.Submit(new WriteOperation(new Command { PutConfig = new PutConfig { Key = "key" } }));
@@ -248,15 +317,23 @@ public sealed class CallsDuringBurstTests
         return host;
     }
 
-    private static void RespondToKeepAlivesAndSomeReleases(ClientStateMachineHost host, Queue<ClientFrame> releases)
+    private static HeldGrant[] AcquireBurst(ClientStateMachineHost host) =>
+        [.. Enumerable.Range(0, Burst).Select(i => host.AcquireNow($"burst/{i}", token: 100 + i).Holding)];
+
+    private static void RespondToKeepAlives(ClientStateMachineHost host, Queue<ClientFrame> otherFrames)
     {
         while (host.Sent.TryDequeue(out ClientFrame? frame))
         {
             if (frame.KeepAlive is not null)
                 host.RespondToKeepAlive(frame);
             else
-                releases.Enqueue(frame);
+                otherFrames.Enqueue(frame);
         }
+    }
+
+    private static void RespondToKeepAlivesAndSomeReleases(ClientStateMachineHost host, Queue<ClientFrame> releases)
+    {
+        RespondToKeepAlives(host, releases);
 
         // At this rate, each sent release gets its response in time, but the whole burst takes 20 s.
         for (int i = 0; i < Burst / 20; i++)

@@ -226,7 +226,7 @@ internal sealed partial class GrantManager
         if (clock.Monotonic >= acquire.Deadline && CanWait(acquire))
         {
             // The cluster is available, and the request only waits for this client's earlier requests.
-            if (acquire is { IsProbe: true, Unsent: not null } && link.IsReady && sessions.Current is { Phase: SessionPhase.Open })
+            if (acquire is { IsProbe: true, Unsent: not null } && link.IsReady && sessions.IsAnyAlive)
                 ExtendDeadline(acquire);
             else if (acquire.HasExplicitWait && !link.IsProblemPermanent)
                 AwaitCluster(acquire);
@@ -253,7 +253,7 @@ internal sealed partial class GrantManager
         _nextOutageLog = clock.Monotonic + options.RequestTimeout;
 
         // If the connection is healthy, the likely cause is a burst of this client's own requests.
-        string reason = link.Problem is { Length: > 0 } problem ? problem : $"Open requests of this client: {open.Count}.";
+        string reason = link.Problem is { Length: > 0 } problem ? problem : $"Open requests of this client: {open.Count + open.Unsent.Count}.";
         effects.Log(new ClientDiagnosticEvent.ClusterAwaited(acquire.Request.Names[0], reason));
     }
 

@@ -222,6 +222,9 @@ internal sealed class ReleaseOperation(HeldGrant holding, int part = 0) : Comman
     /// </summary>
     public ReleaseMode Mode { get; set; }
 
+    /// <summary>Whether the release counts toward <see cref="PendingOperations.MaxActiveReleases"/>.</summary>
+    public bool IsActive { get; set; }
+
     /// <summary>The position of this release among all releases that were acknowledged as ordered.</summary>
     public long Number { get; set; }
 

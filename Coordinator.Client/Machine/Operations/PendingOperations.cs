@@ -21,14 +21,15 @@ internal sealed class PendingOperations(
     /// The number of releases that a server accepts at a time on one connection. Further releases wait in the client,
     /// because they and their rejections would delay the keep-alives on that connection.
     /// </summary>
-    private const int MaxReleasesOnWire = 1_024;
+    /// <remarks>A release is active until it is closed, because it can be repeated or resent at any time.</remarks>
+    public const int MaxActiveReleases = 1_024;
 
     private readonly List<ClientOperation> _abandonedResends = [];
     private readonly TimerHeap<ClientOperation> _timers = new();
     private readonly Dictionary<long, ClientOperation> _open = [];
     private readonly OperationBarrierQueue _operationBarrierQueue = new();
     private long _lastId;
-    private int _releasesOnWire;
+    private int _activeReleases;
 
     public int Count => _open.Count;
 
@@ -67,7 +68,7 @@ internal sealed class PendingOperations(
     {
         _open.Add(operation.Id, operation);
         Unsent.OnOpened(operation);
-        _operationBarrierQueue.HoldIfBlocked(operation, isOverLimit: operation is ReleaseOperation && _releasesOnWire >= MaxReleasesOnWire);
+        HoldOrActivate(operation);
         if (link.IsReady)
             Send(operation);
         Arm(operation);
@@ -125,7 +126,8 @@ internal sealed class PendingOperations(
     public void SendInNextSession(CommandOperation operation)
     {
         Reset(operation);
-        Enqueue(operation);
+        Unsent.AddAgain(operation);
+        Arm(operation);
     }
 
     /// <summary>Closes the command and prepares it to be sent as a new request.</summary>
@@ -181,8 +183,9 @@ internal sealed class PendingOperations(
     /// </summary>
     public void SendUnblocked()
     {
-        while (_releasesOnWire < MaxReleasesOnWire && _operationBarrierQueue.TakeNext() is { } operation)
+        while (_activeReleases < MaxActiveReleases && _operationBarrierQueue.TakeNext() is { } operation)
         {
+            SetActive(operation, true);
             Send(operation);
             Arm(operation);
         }
@@ -330,6 +333,7 @@ internal sealed class PendingOperations(
             Unsent.OnClosed(operation);
 
         _operationBarrierQueue.Remove(operation);
+        SetActive(operation, false);
         Disarm(operation);
         if (operation.IsOnWire)
             OffWire(operation);
@@ -348,17 +352,35 @@ internal sealed class PendingOperations(
 
     public ClientFrame NewFrame(long correlationId) => new() { CorrelationId = correlationId, Group = options.Group };
 
+    private void HoldOrActivate(ClientOperation operation)
+    {
+        bool isOverLimit = operation is ReleaseOperation && _activeReleases >= MaxActiveReleases;
+
+        // An early acknowledgment would not make room for the next release, and a repetition would add work.
+        if (isOverLimit && operation is ReleaseOperation { Mode: ReleaseMode.Ordered } release)
+            release.Mode = ReleaseMode.Committed;
+
+        _operationBarrierQueue.HoldIfBlocked(operation, isOverLimit);
+        SetActive(operation, !_operationBarrierQueue.IsHeld(operation));
+    }
+
+    private void SetActive(ClientOperation operation, bool isActive)
+    {
+        if (operation is not ReleaseOperation release || release.IsActive == isActive)
+            return;
+
+        release.IsActive = isActive;
+        _activeReleases += isActive ? 1 : -1;
+    }
+
     private void SetOnWire(ClientOperation operation, bool isOnWire)
     {
         if (operation.IsOnWire == isOnWire)
             return;
 
         operation.IsOnWire = isOnWire;
-        int change = isOnWire ? 1 : -1;
-        if (operation is ReleaseOperation)
-            _releasesOnWire += change;
-        else if (operation is AcquireOperation { IsTry: false })
-            WaitsOnWire += change;
+        if (operation is AcquireOperation { IsTry: false })
+            WaitsOnWire += isOnWire ? 1 : -1;
     }
 
     private void CreateFrame(QueryOperation query)

@@ -18,18 +18,24 @@ internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
     /// </summary>
     public const int MaxOpenProbes = 512;
 
+    private readonly LinkedList<CommandOperation> _returnedProbes = new();
     private readonly LinkedList<CommandOperation> _probes = new();
     private readonly LinkedList<CommandOperation> _otherCommands = new();
 
     // A probe is open from its first send until it leaves PendingOperations, which includes the delays before retries.
     private int _openProbes;
 
-    public int Count => _otherCommands.Count + _probes.Count;
+    public int Count => _otherCommands.Count + _returnedProbes.Count + _probes.Count;
 
     /// <summary>Any command, even if it cannot be sent yet.</summary>
-    public CommandOperation? First => (_otherCommands.First ?? _probes.First)?.Value;
+    public CommandOperation? First => _otherCommands.First?.Value ?? FirstProbe;
+
+    private CommandOperation? FirstProbe => (_returnedProbes.First ?? _probes.First)?.Value;
 
     public void Add(CommandOperation command) => command.Unsent = (CountsAsProbe(command) ? _probes : _otherCommands).AddLast(command);
+
+    /// <summary>Adds a command that needs another session. A probe stays ahead of the later probes.</summary>
+    public void AddAgain(CommandOperation command) => command.Unsent = (CountsAsProbe(command) ? _returnedProbes : _otherCommands).AddLast(command);
 
     public static void Remove(CommandOperation command)
     {
@@ -41,13 +47,13 @@ internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
     public CommandOperation? FindNext()
     {
         // Without this exception, a steady load of other commands would starve the probes.
-        if (_openProbes == 0 && _probes.First is { } onlyProbe)
-            return onlyProbe.Value;
+        if (_openProbes == 0 && FirstProbe is { } onlyProbe)
+            return onlyProbe;
 
         if (_otherCommands.First is { } command)
             return command.Value;
 
-        return _openProbes < MaxOpenProbes ? _probes.First?.Value : null;
+        return _openProbes < MaxOpenProbes ? FirstProbe : null;
     }
 
     public void OnOpened(ClientOperation operation)
@@ -62,7 +68,7 @@ internal sealed class UnsentCommandQueue : IReadOnlyCollection<CommandOperation>
             _openProbes--;
     }
 
-    public IEnumerator<CommandOperation> GetEnumerator() => _otherCommands.Concat(_probes).GetEnumerator();
+    public IEnumerator<CommandOperation> GetEnumerator() => _otherCommands.Concat(_returnedProbes).Concat(_probes).GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
