@@ -41,7 +41,7 @@ internal sealed class EarlierVersionBuild
     /// The release that a cluster can be rolled back to until the upgrade is confirmed. Its build includes
     /// <see cref="LoadProgram"/>.
     /// </summary>
-    public static EarlierVersionBuild PreviousRelease { get; } = new("a10014eaa8a49b7116cf4b3a1d9f9fb220b2b159", AddLoadProjectAsync);
+    public static EarlierVersionBuild PreviousRelease { get; } = new("45632c7bc163de9ea25533405ac83c2bea29394b", AddLoadProjectAsync);
 
     /// <summary>The last release that keeps the Orleans membership in one database, at feature level 11.</summary>
     public static EarlierVersionBuild BeforeQuorumMembership { get; } = new("1229537c663f05b2e6650f39ddb57653e300ea20", AddLoadProjectAsync);

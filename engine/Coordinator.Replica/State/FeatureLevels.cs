@@ -219,13 +219,13 @@ public static class FeatureLevels
     internal const int CompressedSnapshots = 14;
 
     /// <summary>The highest level that this version supports.</summary>
-    public const int Known = 15;
+    public const int Known = 16;
 
     /// <summary>
     /// The highest feature level that the previous product release supports. That release can serve a group up to this
     /// level, provided that the database schema has not been migrated for a higher level.
     /// </summary>
-    public const int KnownBefore = 14;
+    public const int KnownBefore = 15;
 
     /// <summary>Returns the lowest level at which a group can apply an operation.</summary>
     public static int Required(Command.OperationOneofCase operation) => operation switch
