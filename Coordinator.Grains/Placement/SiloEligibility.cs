@@ -46,7 +46,7 @@ internal static class SiloEligibilityRules
     {
         if (reported is null)
             return SiloEligibility.OtherCluster;
-        if (!UpgradeReadinessCheck.Applies(reported.SupportedLevel, level))
+        if (reported.SupportedLevel < level)
             return SiloEligibility.EarlierProgram;
         if (!isReached)
             return SiloEligibility.Unreachable;

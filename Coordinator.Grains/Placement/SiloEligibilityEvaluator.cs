@@ -50,7 +50,7 @@ internal sealed class SiloEligibilityEvaluator(
     /// all groups.
     /// </summary>
     public bool IsAtLeastAsCapable(SiloAddress host) => LimitsOf(host) is { } limits && !limits.Unreached.Except(databases.FindUnreached()).Any()
-        && groups.All(group => UpgradeReadinessCheck.Applies(limits.SupportedLevel, group.FeatureLevel));
+        && groups.All(group => limits.SupportedLevel >= group.FeatureLevel);
 
     /// <summary>
     /// Returns the silo's report of its feature level, unreachable databases and temporarily blocked peers. Returns

@@ -48,7 +48,7 @@ internal sealed class ClusterHost : SiloHost
 
     public override bool IsReady => Bootstrapped.IsCompletedSuccessfully && _groups.IsReady;
 
-    public override Task Failed => _failed.Task;
+    protected override Task HostFailed => _failed.Task;
 
     public override TimeSpan? ClockOffset => _options.Silos.Where(silo => silo.Id != _options.SiloId)
         .Select(silo => _links.StatusOf(silo.Id).ClockOffset).MaxBy(offset => offset?.Duration());

@@ -17,13 +17,12 @@ public sealed class UpgradeReadinessCheckTests
     private const int Next = 100;
     private static readonly SiloFeatureLevel[] Upgraded = [new("b", Next), new("c", Next)];
 
-    [Theory]
-    [InlineData(10, "Instance c supports feature level 10, but 100 is required. Upgrade it first.")]
-    [InlineData(0, "Instance c runs an older version. Upgrade it first.")]
-    public void The_upgrade_check_includes_silos_that_host_no_Raft_peer(int level, string why)
+    [Fact]
+    public void The_upgrade_check_includes_silos_that_host_no_Raft_peer()
     {
-        SiloFeatureLevel[] silos = [new("b", Next), new("c", level)];
-        Assert.Equal(why, UpgradeReadinessCheck.GetRejectionReason(Next, silos, []));
+        SiloFeatureLevel[] silos = [new("b", Next), new("c", 15)];
+        Assert.Equal(
+            "Instance c supports feature level 15, but 100 is required. Upgrade it first.", UpgradeReadinessCheck.GetRejectionReason(Next, silos, []));
         Assert.Equal(FeatureLevels.Known, UpgradeReadinessCheck.PossibleLevel(Group(possible: Next), silos));
         Assert.Equal(Next, UpgradeReadinessCheck.PossibleLevel(Group(possible: Next), Upgraded));
     }
@@ -42,14 +41,6 @@ public sealed class UpgradeReadinessCheckTests
             "Group 1 currently has no leader, and all groups must be upgraded together.",
             UpgradeReadinessCheck.GetRejectionReason(Next, Upgraded, [Group(possible: 0, state: "follower")]));
     }
-
-    [Theory]
-    [InlineData(0, 9, true)]
-    [InlineData(0, 10, false)]
-    [InlineData(FeatureLevels.Known, FeatureLevels.Known, true)]
-    [InlineData(FeatureLevels.Known, Next, false)]
-    public void A_silo_is_only_assigned_peers_whose_feature_level_it_supports(int reported, int level, bool applies) =>
-        Assert.Equal(applies, UpgradeReadinessCheck.Applies(reported, level));
 
     [Fact]
     public void A_group_that_already_has_the_feature_level_is_not_checked_again() =>

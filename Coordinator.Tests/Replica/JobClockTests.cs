@@ -81,25 +81,6 @@ public sealed class JobClockTests
         Assert.Equal(Start + 9, Job().Pending.DueUnixMs);
     }
 
-    [Fact]
-    public void Group_at_an_earlier_feature_level_rejects_job_commands()
-    {
-        var peer = new MachineUnderTest(new() { Voters = [new(1)] }, featureLevel: FeatureLevels.Jobs - 1);
-        peer.Elect(voter: 0);
-        foreach ((Command command, string what) in new[]
-            {
-                (Claim(1, request: 1), "A lock for a job run"),
-                (new Command { ChangeJob = new ChangeJob { Name = "j", Change = JobChange.Pause } }, "ChangeJob"),
-            })
-        {
-            CommandTicket ticket = MachineUnderTest.Ticket(command);
-            peer.Turn(machine => machine.Submit(ticket));
-            CommandAnswer response = Assert.Single(peer.Completed, done => done.Ticket == ticket).Response;
-            Assert.Equal(ErrorCode.MemberNotUpgraded, response.Result.Error);
-            Assert.StartsWith($"{what} requires feature level 10", response.Message, StringComparison.Ordinal);
-        }
-    }
-
     private Command Claim(long due, long request) => new()
     {
         SessionId = Math.Max(_session, 1),

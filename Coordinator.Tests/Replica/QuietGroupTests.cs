@@ -101,13 +101,6 @@ public sealed class QuietGroupTests
         Assert.Equal(
             "SetSemaphoreLimit requires feature level 4, but the group is at level 3. "
             + "Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level 4).", rejected.Message);
-        rejected = Execute(peer, new Command
-        {
-            SessionId = 1,
-            AcquireLock = new AcquireLock { Name = "x", Shared = true, Upgrade = true, Upgradeable = true },
-        });
-        Assert.Equal(ErrorCode.MemberNotUpgraded, rejected.Result.Error);
-        Assert.StartsWith("An upgradeable lock requires feature level 6, but the group is at level 3.", rejected.Message, StringComparison.Ordinal);
     }
 
     private static CommandAnswer Execute(MachineUnderTest peer, Command command)

@@ -29,6 +29,10 @@ public partial class GroupGateway
             };
         }
 
+        bool needsMinimumLevel = request is { Describe: null, ConfirmUpgrade: null };
+        if (needsMinimumLevel && MinimumLevel.IsClosed && await FindLeaderAsync(origin, needsMinimumLevel, abandoned) is null)
+            return GroupAdminRequestHandler.Rejected(NoLeaderCodeFor(origin), NoLeaderText);
+
         // Any silo with a peer can describe the group, but only the leader's silo can change it.
         bool isLocalDescription = request.RequestCase == ClusterRequest.RequestOneofCase.Describe && _peers.Count > 0;
         if (_others is null || isLocalDescription)
@@ -38,7 +42,7 @@ public partial class GroupGateway
         ClusterAnswer response;
         do
         {
-            leader = await FindLeaderAsync(origin, abandoned);
+            leader = await FindLeaderAsync(origin, needsMinimumLevel, abandoned);
             response = leader is ServingPeer.Remote there
                 ? await ForwardClusterRequestAsync(there.Silo, request, abandoned)
                 : await AdministerLocallyAsync(request, abandoned);

@@ -14,7 +14,9 @@ public partial class GroupGateway
 
     private readonly GrantWaiter _grants;
 
-    private string NoLeaderText => WithOutage("No primary instance is available. The request was not executed.");
+    private string NoLeaderText => MinimumLevel.Problem is { } problem
+        ? $"The request was not executed. {problem}"
+        : WithOutage("No primary instance is available. The request was not executed.");
 
     private ErrorCode NoLeaderCode => _stopping.IsCancellationRequested ? ErrorCode.Stopping : ErrorCode.NoQuorum;
 
@@ -51,7 +53,7 @@ public partial class GroupGateway
         CommandAnswer response;
         do
         {
-            leader = await FindLeaderAsync(origin, abandoned);
+            leader = await FindLeaderAsync(origin, needsMinimumLevel: command.RaiseFeatureLevel is null, abandoned);
             response = leader switch
             {
                 ServingPeer.Local here => await ProposeAsync(command, here.Peer, origin, abandoned),

@@ -1,6 +1,5 @@
 using Coordinator.Contracts;
 using Coordinator.Peers;
-using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;
 
@@ -74,14 +73,6 @@ public partial class GroupGateway
         if (reported.Result.Error == ErrorCode.Stopping)
             reported.Result.Error = ErrorCode.NotLeader;
 
-        // This silo has already validated the command. If the leader rejects it as invalid, the leader must be running
-        // an older version that does not support it.
-        if (FeatureLevels.Required(command) > FeatureLevels.First && reported.Result.Error == ErrorCode.InvalidRequest)
-        {
-            reported.Result.Error = ErrorCode.MemberNotUpgraded;
-            reported.Message = ErrorText.Of(ErrorCode.MemberNotUpgraded);
-        }
-
         return reported;
     }
 
@@ -149,17 +140,7 @@ public partial class GroupGateway
     private async Task<ClusterAnswer> ForwardClusterRequestAsync(string silo, ClusterRequest cluster, CancellationToken abandoned)
     {
         ForwardedAnswer response = await _others!.RequestAsync(silo, new ForwardedRequest { Cluster = cluster, Relay = NeedsRelay }, abandoned);
-        ClusterAnswer reported =
-            response.Cluster ?? new ClusterAnswer { Error = CodeOf(response), Message = response.Failure?.Message ?? "" };
-
-        // A leader that runs an older version rejects the request to confirm an upgrade as invalid.
-        return cluster.ConfirmUpgrade is not null && reported.Error == ErrorCode.InvalidRequest
-            ? new ClusterAnswer
-            {
-                Error = ErrorCode.MemberNotUpgraded,
-                Message = "The leader's server runs an older version. Upgrade that server first.",
-            }
-            : reported;
+        return response.Cluster ?? new ClusterAnswer { Error = CodeOf(response), Message = response.Failure?.Message ?? "" };
     }
 
     private static ErrorCode MapToRetryable(ErrorCode code) =>

@@ -38,9 +38,9 @@ public partial class GroupGateway
         Func<bool, ServingPeer?> locate = query.InspectSecrets is { Purges: true } ? LocateLeader : LocateReader;
         do
         {
-            reader = query.Serializable && AnyRunning() is { } any
+            reader = query.Serializable && !MinimumLevel.IsClosed && AnyRunning() is { } any
                 ? new ServingPeer.Local(any)
-                : await FindAsync(() => locate(origin.IsForwarded), origin, abandoned);
+                : await FindAsync(() => MinimumLevel.IsClosed ? null : locate(origin.IsForwarded), origin, abandoned);
             response = reader switch
             {
                 ServingPeer.Local here => await QueryLocallyAsync(query, here.Peer, abandoned),
@@ -67,7 +67,7 @@ public partial class GroupGateway
         KeepAliveAnswer response;
         do
         {
-            leader = await FindLeaderAsync(origin, abandoned);
+            leader = await FindLeaderAsync(origin, needsMinimumLevel: true, abandoned);
             response = leader switch
             {
                 ServingPeer.Local here => await KeepAliveLocallyAsync(request, here.Peer, abandoned),

@@ -38,8 +38,9 @@ public partial class GroupGateway
     /// <summary>
     /// Waits for a leader. Returns <see langword="null"/> if none is found within the leader timeout.
     /// </summary>
-    private Task<ServingPeer?> FindLeaderAsync(RequestOrigin origin, CancellationToken abandoned) =>
-        FindAsync(() => LocateLeader(origin.IsForwarded), origin, abandoned);
+    /// <param name="needsMinimumLevel">Whether to wait also until the group has the minimum feature level.</param>
+    private Task<ServingPeer?> FindLeaderAsync(RequestOrigin origin, bool needsMinimumLevel, CancellationToken abandoned) =>
+        FindAsync(() => needsMinimumLevel && MinimumLevel.IsClosed ? null : LocateLeader(origin.IsForwarded), origin, abandoned);
 
     /// <summary>
     /// Returns whether the peer rejected the request because it is not the leader. The request was then either never

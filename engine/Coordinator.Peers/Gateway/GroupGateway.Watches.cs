@@ -141,16 +141,13 @@ public partial class GroupGateway
     /// </summary>
     private async Task<WatchPage> NextLocalPageAsync(Watch watch, CancellationToken abandoned)
     {
-        WatchPage? page = FindServing(Interlocked.Increment(ref _watchesBegun)) is { } peer
+        WatchPage? page = !MinimumLevel.IsClosed && FindServing(Interlocked.Increment(ref _watchesBegun)) is { } peer
             ? await NextPageAsync(peer, watch, abandoned)
             : null;
         if (page is null)
             return new WatchPage { Position = EmptyPosition(), Error = ErrorCode.NotLeader, Message = NoReplicaText };
 
-        // Split the events into frames only if the forwarding silo can resume in the middle of a revision. A silo of an
-        // older version cannot resume there, and therefore cannot receive a revision that exceeds the maximum frame
-        // size.
-        return watch.Config is { HasAfterKey: true } ? WatchPageSplitter.Split(WatchPageSplitter.WithoutDelivered(page, watch)).First() : page;
+        return WatchPageSplitter.Split(WatchPageSplitter.WithoutDelivered(page, watch)).First();
     }
 
     /// <summary>
@@ -179,6 +176,8 @@ public partial class GroupGateway
     /// </summary>
     private ServingPeer? LocateWatchReplica(int turn)
     {
+        if (MinimumLevel.IsClosed)
+            return null;
         if (Find(turn, IsCurrent) is { } peer)
             return new ServingPeer.Local(peer);
         if (NextSilo() is { } silo)
@@ -229,7 +228,7 @@ public partial class GroupGateway
             return EndOfWatch(code, LeaderOverdueText);
 
         bool keepsWaiting = (position.HasBegun && !isElsewhere) || _time.GetElapsedTime(unservedSince) < _leaderTimeout;
-        return keepsWaiting ? null : EndOfWatch(code, NoReplicaText);
+        return keepsWaiting ? null : EndOfWatch(code, MinimumLevel.Problem ?? NoReplicaText);
     }
 
     private WatchPage EndOfWatch(ErrorCode code, string message) => new() { Position = EmptyPosition(), Error = code, Message = message };

@@ -3,6 +3,8 @@ using Coordinator.Contracts;
 using Coordinator.Peers;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Grains;
 
@@ -12,7 +14,8 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>
 /// This type is thread-safe. Expected rejections are returned as error codes and are never thrown. Invariant: the
-/// gateway never retries a command that may have been proposed (safety rule 15).
+/// gateway never retries a command that may have been proposed (safety rule 15). Below the minimum feature level, it
+/// only describes the group, saves snapshots and raises the level (safety rule 25).
 /// </remarks>
 [RunsOnDedicatedThreads]
 public partial class GroupGateway : IAsyncDisposable
@@ -43,7 +46,7 @@ public partial class GroupGateway : IAsyncDisposable
     }
 
     /// <param name="others">The other silos, or <see langword="null"/> if all peers run in this process.</param>
-    internal GroupGateway(int group, IGatewayHost host, TimeSpan leaderTimeout, TimeProvider time, RemoteSiloStatusCache? others = null)
+    internal GroupGateway(int group, IGatewayHost host, TimeSpan leaderTimeout, TimeProvider time, RemoteSiloStatusCache? others = null, ILogger? log = null)
     {
         _group = group;
         Host = host;
@@ -54,12 +57,15 @@ public partial class GroupGateway : IAsyncDisposable
         _bursts = new RequestBurstLimiter(ReachLeaderAsync, RunInBackground, time);
         _forwarder = others is null ? null : new RequestForwarder(others, IsSuperseded, time);
         _grants = new GrantWaiter(group, ExecuteUnqueuedAsync, RunInBackground, leaderTimeout * 2, time, _stopping.Token);
+        MinimumLevel = new MinimumLevelGate(this, time, log ?? NullLogger.Instance, _stopping.Token);
     }
 
     /// <summary>The group number.</summary>
     public int Group => _group;
 
     internal IGatewayHost Host { get; }
+
+    internal MinimumLevelGate MinimumLevel { get; }
 
     /// <summary>The number of events that may have changed the leader or this silo's view of the leader.</summary>
     internal long Changes => Interlocked.Read(ref _changes);
@@ -68,7 +74,7 @@ public partial class GroupGateway : IAsyncDisposable
     /// Whether a linearizable request can be served now. This requires a leader that has a quorum and has committed an
     /// entry in its term.
     /// </summary>
-    public virtual bool IsReady => Host.GetUncertainty() is null && HasQuorum;
+    public virtual bool IsReady => Host.GetUncertainty() is null && HasQuorum && !MinimumLevel.IsClosed;
 
     /// <summary>Whether a leader with a quorum is known, even if this silo doubts its own membership.</summary>
     internal bool HasQuorum => _peers.Any(peer => peer.Status.IsReady) || IsLeaderServing();
@@ -140,10 +146,7 @@ public partial class GroupGateway : IAsyncDisposable
             return new QueryAnswer { Error = rejection.Code, Message = rejection.Message };
 
         QueryAnswer response = await QueryAsync(query, abandoned);
-
-        // The query is valid, so InvalidRequest means that the group runs an older version without access checks. Such
-        // a group has no access policy, so the operation is allowed.
-        return response.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : response;
+        return response.Error == ErrorCode.Ok ? null : response;
     }
 
     /// <summary>
@@ -163,7 +166,8 @@ public partial class GroupGateway : IAsyncDisposable
         GroupStatusView view = GroupStatusView.Of(_group, _peers, _others);
         IReadOnlyList<SiloFeatureLevel> levels = Host.GetSupportedLevels();
         FailureTolerance tolerance = Host.GetTolerance(view).CappedByVersions(levels, view.FeatureLevel);
-        GroupStatus status = GroupStatusBuilder.StatusOf(view, _others, levels, Host.DescribeAbsent, Host.GetUncertainty() ?? Notice) with
+        string? notice = MinimumLevel.Problem ?? Host.GetUncertainty() ?? Notice;
+        GroupStatus status = GroupStatusBuilder.StatusOf(view, _others, levels, Host.DescribeAbsent, notice) with
         {
             FailuresTolerated = tolerance.Failures,
             LimitedBy = tolerance.LimitedBy,
@@ -227,6 +231,7 @@ public partial class GroupGateway : IAsyncDisposable
         TaskCompletionSource awaited = Interlocked.Exchange(ref _changed, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
         awaited.TrySetResult();
         _forwarder?.LeadershipChanged();
+        MinimumLevel.OnGroupChanged();
 
         if (IsCutFromLeader && !Interlocked.Exchange(ref _isMovingWatches, true))
             RunInBackground(MoveWatchesAsync());

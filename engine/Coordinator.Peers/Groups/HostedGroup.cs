@@ -47,7 +47,7 @@ internal sealed class HostedGroup : IGatewayHost, IAsyncDisposable
         _lateJobs = new LeaderStatisticCache<int>(status => status.Jobs > 0, replica => replica.CountLateJobs(), time);
         _unregisteredJobs = new LeaderStatisticCache<int>(status => status.Jobs > 0, replica => replica.CountUnregisteredJobs(), time);
         _longWaits = new LeaderStatisticCache<LongWaits>(status => status.Waiters > 0, replica => replica.FindLongWaits(), time);
-        Gateway = new GroupGateway(number, this, host.LeaderTimeout, time, others) { SnapshotRequestLimiter = all.SnapshotRequestLimiter };
+        Gateway = new GroupGateway(number, this, host.LeaderTimeout, time, others, log) { SnapshotRequestLimiter = all.SnapshotRequestLimiter };
         _administrator = new GroupAdminRequestHandler(this, time, log);
         _reconciler = new MembershipReconciler(this, time, log);
     }

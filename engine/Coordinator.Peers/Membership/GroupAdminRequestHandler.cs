@@ -1,7 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Raft;
 using Coordinator.Replica.Instances;
-using Coordinator.Replica.State;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
@@ -78,10 +77,6 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
 
     private ClusterAnswer OfInstances(Func<InstanceTable, InstanceReports> ask)
     {
-        // Settings rollouts require this feature level. At a lower level, a silo that runs an older version could store
-        // a rollout's secret value unencrypted.
-        if (group.View().FeatureLevel < FeatureLevels.Releases)
-            return Rejected(ErrorCode.MemberNotUpgraded);
         lock (_instances)
             return new ClusterAnswer { Instances = ask(_instances) };
     }
@@ -130,8 +125,8 @@ internal sealed class GroupAdminRequestHandler(HostedGroup group, TimeProvider t
     }
 
     /// <summary>
-    /// Raises the group's feature level. Only an operator may request this change, because the previous Coordinator
-    /// version cannot serve the group afterward.
+    /// Raises the group's feature level. Above the minimum level, only an operator is allowed to request this change,
+    /// because the previous Coordinator version cannot serve the group afterward.
     /// </summary>
     private async Task<ClusterAnswer> ConfirmAsync(int level, CancellationToken cancellationToken)
     {

@@ -97,6 +97,9 @@ internal sealed class MembershipReconciler : IAsyncDisposable
             // The membership cannot change without a quorum.
             if (_group.SettledLeader() is not { } leader)
                 return departed.Length > 0;
+            // A peer that is created now could not be added.
+            if (_group.Gateway.MinimumLevel.IsClosed)
+                return true;
             return leader.Membership.ConfState.VotersOutgoing.Count > 0
                 || await TakeStepAsync(leader, view) || departed.Length > 0;
         }

@@ -1,9 +1,7 @@
-using Coordinator.Replica.State;
-
 namespace Coordinator.Peers;
 
 /// <summary>The feature level that a silo supports.</summary>
-/// <param name="Level">The highest supported feature level, or 0 for an older version that does not report it.</param>
+/// <param name="Level">The highest supported feature level.</param>
 /// <param name="HasReported">Whether the silo has sent a status. The level is 0 until then.</param>
 internal readonly record struct SiloFeatureLevel(string Silo, int Level, bool HasReported = true);
 
@@ -15,21 +13,13 @@ internal readonly record struct SiloFeatureLevel(string Silo, int Level, bool Ha
 /// </remarks>
 internal static class UpgradeReadinessCheck
 {
-    // The feature level assumed for a server that does not report its level. All servers that support level 10 or
-    // higher report their level, so this value must not change in later versions.
-    private const int UnreportedLevel = FeatureLevels.HoldsApart;
-
     /// <summary>Returns the highest feature level to which an operator can currently upgrade this group.</summary>
     public static int PossibleLevel(GroupStatusView group, IReadOnlyList<SiloFeatureLevel> silos) => Math.Max(
         group.FeatureLevel, Math.Min(group.PossibleLevel, silos.Select(silo => silo.Level).DefaultIfEmpty(int.MaxValue).Min()));
 
-    /// <summary>Returns whether a silo can run a peer of a group at the given level.</summary>
-    /// <param name="reported">The level that the silo reported, as in <see cref="SiloFeatureLevel.Level"/>.</param>
-    public static bool Applies(int reported, int level) => level <= (reported == 0 ? UnreportedLevel : reported);
-
-    /// <summary>Returns the sorted names of the silos that cannot run a group at the given level.</summary>
+    /// <summary>Returns the sorted names of the silos that are known to be too old for the given level.</summary>
     public static IReadOnlyList<string> FindOutdated(IEnumerable<SiloFeatureLevel> silos, int level) =>
-        [.. silos.Where(silo => !Applies(silo.Level, level)).Select(silo => silo.Silo).Order(StringComparer.Ordinal)];
+        [.. silos.Where(silo => silo.HasReported && silo.Level < level).Select(silo => silo.Silo).Order(StringComparer.Ordinal)];
 
     /// <summary>Returns the reason why the cluster cannot be upgraded to the feature level.</summary>
     /// <param name="silos">The other reachable silos.</param>
@@ -39,12 +29,10 @@ internal static class UpgradeReadinessCheck
     {
         foreach (SiloFeatureLevel silo in silos)
         {
+            if (!silo.HasReported)
+                return $"Instance {silo.Silo} has not reported its supported feature level yet.";
             if (silo.Level < level)
-            {
-                return silo.Level == 0
-                    ? $"Instance {silo.Silo} runs an older version. Upgrade it first."
-                    : $"Instance {silo.Silo} supports feature level {silo.Level}, but {level} is required. Upgrade it first.";
-            }
+                return $"Instance {silo.Silo} supports feature level {silo.Level}, but {level} is required. Upgrade it first.";
         }
         return groups.Select(group => GetRejectionReason(level, group)).FirstOrDefault(why => why is not null);
     }

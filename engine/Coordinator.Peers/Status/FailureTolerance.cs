@@ -36,9 +36,11 @@ internal readonly record struct FailureTolerance(int Failures, string? LimitedBy
     public FailureTolerance CappedByVersions(IReadOnlyList<SiloFeatureLevel> others, int level)
     {
         IReadOnlyList<string> outdated = UpgradeReadinessCheck.FindOutdated(others, level);
-        return outdated.Count == 0
-            ? this
-            : CappedBy((others.Count - outdated.Count, $"The version of {string.Join(", ", outdated)} is too old to run the cluster."));
+        int capable = others.Count(other => other.Level >= level);
+        if (capable == others.Count)
+            return this;
+
+        return CappedBy((capable, outdated.Count == 0 ? null : $"The version of {string.Join(", ", outdated)} is too old to run the cluster."));
     }
 
     /// <summary>Applies the tolerance of another component that the service needs.</summary>

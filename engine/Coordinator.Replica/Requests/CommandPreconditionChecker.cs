@@ -39,24 +39,7 @@ internal sealed class CommandPreconditionChecker(ReplicaContext replica, Command
     private string UnknownText(Command command)
     {
         int needed = FeatureLevels.Required(command);
-        string what = command.OperationCase switch
-        {
-            Command.OperationOneofCase.AcquireLock when command.AcquireLock.Run is not null => "A lock for a job run",
-            Command.OperationOneofCase.AcquireLock => needed == FeatureLevels.LeastHolds ? "A lock with a minimum hold time" : "An upgradeable lock",
-            Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.Rerun => "A rerun of a job",
-            Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.StopRun => "Stopping a job run",
-            Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.DismissFailure => "Dismissing a job failure",
-            Command.OperationOneofCase.ChangeJob when command.ChangeJob.Change == JobChange.CancelWaiting => "Canceling the waiting runs of a job",
-            Command.OperationOneofCase.Transaction => $"A rollout of more than {(Limits.TransactionOperationsMax / 2) - 1} settings",
-            Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.GuardedReleases => "An access policy with the permission \"report\"",
-            Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Jobs => "An access policy with a job quota",
-            Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Quotas => "An access policy with quotas",
-            Command.OperationOneofCase.RollBackConfig => "A rollback that skips lost values",
-            Command.OperationOneofCase.CompactConfig when command.CompactConfig.Key.Length > 0 => "Erasing the history of a key",
-            Command.OperationOneofCase.CompactConfig => "Setting the history retention",
-            var operation => $"{operation}",
-        };
-        return $"{what} requires feature level {needed}, but the group is at level {replica.State.FeatureLevel}. "
+        return $"{command.OperationCase} requires feature level {needed}, but the group is at level {replica.State.FeatureLevel}. "
             + $"Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {needed}).";
     }
 

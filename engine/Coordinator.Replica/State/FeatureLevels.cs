@@ -218,6 +218,15 @@ public static class FeatureLevels
     /// <summary>The level from which a peer compresses the snapshots in its storage.</summary>
     internal const int CompressedSnapshots = 14;
 
+    /// <summary>
+    /// The lowest level at which this version serves requests. Replicas still apply all lower levels, because an old
+    /// log must replay to the same state.
+    /// </summary>
+    internal const int Minimum = 15;
+
+    /// <summary>The first release that supports <see cref="Minimum"/>.</summary>
+    internal const string MinimumRelease = "0.5.0";
+
     /// <summary>The highest level that this version supports.</summary>
     public const int Known = 16;
 

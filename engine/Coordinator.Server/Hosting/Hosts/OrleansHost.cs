@@ -36,7 +36,7 @@ internal sealed class OrleansHost : OrleansGroupsHost
         _host = host;
         _loggers = host.Services.GetRequiredService<OutageDeduplicatingLoggerFactory>();
         _names = host.Services.GetRequiredService<SiloNameResolver>();
-        Failed = Task.WhenAny(_failed.Task, host.Services.GetRequiredService<OrleansFatalErrorHandler>().Failed).Unwrap();
+        HostFailed = Task.WhenAny(_failed.Task, host.Services.GetRequiredService<OrleansFatalErrorHandler>().Failed).Unwrap();
         if (host.Services.GetRequiredService<IMembershipTable>() is SkewTolerantMembershipTable membership)
         {
             membership.Detached = options.DatabaseLost;
@@ -45,7 +45,7 @@ internal sealed class OrleansHost : OrleansGroupsHost
         host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(SiloStopped);
     }
 
-    public override Task Failed { get; }
+    protected override Task HostFailed { get; }
 
     /// <summary>
     /// The automatically generated security keys that this host owns, or null if it owns none. The host disposes the

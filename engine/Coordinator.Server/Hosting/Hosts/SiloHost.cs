@@ -62,7 +62,7 @@ internal abstract class SiloHost : IAsyncDisposable
     /// <summary>Returns the names of the other members that do not support the cluster's feature level.</summary>
     public virtual IReadOnlyList<string> FindOutdatedInstances()
     {
-        SiloFeatureLevel[] others = Groups.Count == 0 ? [] : [.. Groups[0].Host.GetSupportedLevels().Where(other => other.HasReported)];
+        IReadOnlyList<SiloFeatureLevel> others = Groups.Count == 0 ? [] : Groups[0].Host.GetSupportedLevels();
 
         // Reading the level visits every group, and only an earlier version can be outdated.
         if (others.All(other => other.Level >= FeatureLevels.Known))
@@ -119,7 +119,10 @@ internal abstract class SiloHost : IAsyncDisposable
     /// A task that faults with a <see cref="StartupException"/> when the silo cannot continue. It never completes
     /// otherwise.
     /// </summary>
-    public virtual Task Failed { get; } = new TaskCompletionSource().Task;
+    public Task Failed => field ??= Task.WhenAny(HostFailed, FailOnRejectedJoinAsync()).Unwrap();
+
+    /// <summary>The part of <see cref="Failed"/> that is specific to the host.</summary>
+    protected virtual Task HostFailed { get; } = new TaskCompletionSource().Task;
 
     /// <summary>The reason why a running host cannot start its peers, or null if none is known.</summary>
     public virtual string? StartProblem => null;
@@ -150,6 +153,13 @@ internal abstract class SiloHost : IAsyncDisposable
     }
 
     public abstract ValueTask DisposeAsync();
+
+    /// <summary>Throws when a group finds that an unsupported version runs. Never completes otherwise.</summary>
+    private async Task FailOnRejectedJoinAsync()
+    {
+        string reason = await await Task.WhenAny(Groups.Select(group => group.MinimumLevel.JoinRejected));
+        throw new StartupException(ExitCode.GroupNotStarted, reason);
+    }
 
     private void MapInterfaces(IApplicationBuilder pipeline)
     {

@@ -111,6 +111,8 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
             return new(rejection, InstanceFailureKind.ConnectionRejected);
         if (running.Host.DatabaseHealth is { Refusals: [_, ..] unmet })
             return new($"The PostgreSQL server does not meet the requirements: {string.Join("; ", unmet)}.", InstanceFailureKind.DatabaseRejected);
+        if (running.Host.Groups.Select(group => group.MinimumLevel.Problem).FirstOrDefault(problem => problem is not null) is { } obstacle)
+            return new(obstacle, InstanceFailureKind.Other);
         if (running.Host.StartProblem is { } problem)
             return new(problem, InstanceFailureKind.Other);
 

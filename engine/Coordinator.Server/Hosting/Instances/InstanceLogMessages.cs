@@ -20,6 +20,9 @@ internal static partial class InstanceLogMessages
     [LoggerMessage(4551, LogLevel.Information, "All instances support the cluster's feature level again")]
     public static partial void NoInstanceIsOutdated(ILogger log);
 
+    [LoggerMessage(4552, LogLevel.Critical, "The application stops. {Why}")]
+    public static partial void JoinRejected(ILogger log, string why);
+
     [LoggerMessage(4500, LogLevel.Information, "This instance joined the cluster at {Address}", EventName = "TakesPart")]
     public static partial void Joined(ILogger log, string address);
 

@@ -1,5 +1,7 @@
 using Coordinator.Grains;
+using Coordinator.Peers.Startup;
 using Coordinator.Server.Hosts;
+using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Options;
 using Orleans;
@@ -7,10 +9,12 @@ using Orleans.Runtime;
 
 namespace Coordinator.Server.Orleans;
 
-/// <summary>Runs the <see cref="GroupMaintenance"/> in an application's silo.</summary>
+/// <summary>
+/// Runs the <see cref="GroupMaintenance"/> in an application's silo, and stops a silo that must not join the cluster.
+/// </summary>
 internal sealed class GroupMaintenanceLifecycle(
-    IReadOnlyList<GroupGateway> gateways, ClusterIdentity cluster, IOptions<HttpInterfaceOptions> options, ILoggerFactory loggers)
-    : ILifecycleParticipant<ISiloLifecycle>
+    IReadOnlyList<GroupGateway> gateways, ClusterIdentity cluster, IOptions<HttpInterfaceOptions> options, ILoggerFactory loggers,
+    IHostApplicationLifetime application) : ILifecycleParticipant<ISiloLifecycle>
 {
     public void Participate(ISiloLifecycle lifecycle)
     {
@@ -20,8 +24,18 @@ internal sealed class GroupMaintenanceLifecycle(
             _ =>
             {
                 maintenance = new GroupMaintenance(gateways, cluster.Known, options.Value, loggers.CreateLogger("Coordinator"));
+                foreach (GroupGateway gateway in gateways)
+                    gateway.MinimumLevel.JoinRejected.ContinueWith(rejected => Leave(rejected.Result), TaskScheduler.Default);
                 return Task.CompletedTask;
             },
             _ => maintenance?.DisposeAsync().AsTask() ?? Task.CompletedTask);
+    }
+
+    // Orleans would otherwise move the peers to this silo, which serves nothing while the older silos run.
+    private void Leave(string reason)
+    {
+        InstanceLogMessages.JoinRejected(loggers.CreateLogger(InstanceLogMessages.Category), reason);
+        Environment.ExitCode = (int)ExitCode.GroupNotStarted;
+        application.StopApplication();
     }
 }

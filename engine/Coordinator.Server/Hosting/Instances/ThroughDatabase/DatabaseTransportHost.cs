@@ -54,7 +54,7 @@ internal sealed class DatabaseTransportHost : SiloHost
     /// <summary>
     /// Faults when the host fails, and completes when the instances switch back to direct connections.
     /// </summary>
-    public override Task Failed => _failed.Task;
+    protected override Task HostFailed => _failed.Task;
 
     public override DatabaseHealth? DatabaseHealth => _router.Peers?.Groups.Database;
 

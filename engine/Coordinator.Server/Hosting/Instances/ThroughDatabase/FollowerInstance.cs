@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Coordinator.Peers;
 
 namespace Coordinator.Server.Instances;
 
@@ -31,5 +30,5 @@ internal sealed class FollowerInstance(InstanceLink link)
         };
     }
 
-    public bool IsOutdated(int level) => Facts is { } facts && !UpgradeReadinessCheck.Applies(facts.SupportedLevel, level);
+    public bool IsOutdated(int level) => Facts is { } facts && facts.SupportedLevel < level;
 }

@@ -83,6 +83,8 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
         ? _others[0].SecretKeys()
         : [.. RemoteInstanceFacts.Where(facts => facts.SecretKey != 0).Select(facts => new SiloEncryptionKeyId(facts.Silo, facts.SecretKey))];
 
+    IReadOnlyList<SiloFeatureLevel> IGatewayHost.GetSupportedLevels() => _primaryPeers is null ? _others[0].SupportedLevels() : GetFollowerLevels();
+
     /// <summary>The failed primary instances that this instance has replaced.</summary>
     public RecentlyFailedInstances Replaced { get; } = new(TimeProvider.System);
 
@@ -222,6 +224,9 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
         await running;
     }
 
+    private IReadOnlyList<SiloFeatureLevel> GetFollowerLevels() =>
+        [.. RemoteInstanceFacts.Select(facts => new SiloFeatureLevel(facts.Silo, facts.SupportedLevel))];
+
     private SiloFacts DescribeSelf() => new()
     {
         Silo = Name,
@@ -356,6 +361,6 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
         Replica = _options.Replica,
         Witness = _options.DurabilityMarker,
         SecretKey = SecretKeyId,
-        OtherLevels = () => [.. RemoteInstanceFacts.Select(facts => new SiloFeatureLevel(facts.Silo, facts.SupportedLevel))],
+        OtherLevels = GetFollowerLevels,
     };
 }

@@ -41,6 +41,14 @@ internal sealed class CoordctlOfflineGateway(InstanceDatabase database, Coordina
 
     private bool CanStart => _starts < MaxStarts && !_isStopping;
 
+    /// <summary>
+    /// The reason why the cluster is too old to be served, or null. This process does not raise the level, because the
+    /// application might still have a version that cannot run the cluster afterward.
+    /// </summary>
+    private string? LevelProblem => ClusterId == Guid.Empty || state.FeatureLevel >= FeatureLevels.Minimum ? null
+        : $"The cluster is at feature level {state.FeatureLevel}, but this version of coordctl needs level {FeatureLevels.Minimum}. "
+            + "Start the application with this version once, or use the coordctl of the application's version.";
+
     private string NoCluster => $"The database {new NpgsqlConnectionStringBuilder(database.ConnectionString).Database} contains no Coordinator cluster";
 
     /// <summary>Returns whether the exception explains why the stored cluster cannot be used.</summary>
@@ -48,6 +56,8 @@ internal sealed class CoordctlOfflineGateway(InstanceDatabase database, Coordina
 
     public override async Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
     {
+        if (LevelProblem is { } problem)
+            return new QueryAnswer { Error = ErrorCode.InvalidRequest, Message = problem };
         if (_peers is null && ClusterId == Guid.Empty && query.ListConfigHistory is not null)
             return new QueryAnswer { Error = ErrorCode.InvalidRequest, Message = $"{NoCluster}." };
         if (_peers is not { } peers)
@@ -60,7 +70,7 @@ internal sealed class CoordctlOfflineGateway(InstanceDatabase database, Coordina
 
     public override async Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
-        if (objection is null && !Interlocked.Exchange(ref _hasWarned, true))
+        if (objection is null && LevelProblem is null && !Interlocked.Exchange(ref _hasWarned, true))
         {
             warn("No application instance is running. Changes are not validated." + SecretsWarning);
             if (ClusterId == Guid.Empty)
@@ -153,8 +163,8 @@ internal sealed class CoordctlOfflineGateway(InstanceDatabase database, Coordina
 
     private async Task<(GroupGateway? Peer, string Why)> FindPeerAsync(bool restarts, CancellationToken abandoned)
     {
-        if (objection is not null)
-            return (null, objection);
+        if ((LevelProblem ?? objection) is { } problem)
+            return (null, problem);
         Task<PrimaryInstancePeers> peers;
         lock (_gate)
         {

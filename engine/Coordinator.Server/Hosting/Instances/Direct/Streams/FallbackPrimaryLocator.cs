@@ -31,7 +31,7 @@ internal sealed class FallbackPrimaryLocator(
         {
             try
             {
-                if (groups.IsReady)
+                if (groups.IsReady || groups[0].Gateway.MinimumLevel.IsClosed)
                     readyAt = Stopwatch.GetTimestamp();
                 route.Override(!RunsPeer && (heartbeat.IsLate || Stopwatch.GetElapsedTime(readyAt) > ReportTimeout) ? Find() : null);
             }

@@ -63,6 +63,9 @@ internal sealed class PrimaryStreamConnector(
     /// <summary>Returns the primary's route, an empty string if it has no usable one, or null if unknown.</summary>
     private string? FindReportedRoute()
     {
+        // A stream would bypass the gateway, which serves nothing below the minimum feature level.
+        if (groups[0].Gateway.MinimumLevel.IsClosed)
+            return null;
         if (groups[0].FindServingSilo() is not { } primary || reports.FactsOf(primary) is not { } facts)
             return null;
 
