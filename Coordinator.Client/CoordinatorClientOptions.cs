@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net.WebSockets;
 using Coordinator.Client.Connection;
 using Coordinator.Contracts;
@@ -82,10 +81,6 @@ public sealed class CoordinatorClientOptions
     /// </remarks>
     public string? Labels { get; set; }
 
-    /// <summary>The earlier name of <see cref="MaxOpenRequests"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public int OpenRequestsMax { get => MaxOpenRequests; set => MaxOpenRequests = value; }
-
     /// <summary>
     /// Gets or sets the maximum number of requests that the client can have in progress for one Raft group.
     /// </summary>
@@ -96,10 +91,6 @@ public sealed class CoordinatorClientOptions
     /// renewals, and updates and checks of a held lock are not counted.
     /// </remarks>
     public int MaxOpenRequests { get; set; } = 1024;
-
-    /// <summary>The earlier name of <see cref="RejectDeadlocks"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool RefusesDeadlocks { get => RejectDeadlocks; set => RejectDeadlocks = value; }
 
     /// <summary>
     /// Gets or sets a value indicating whether an acquire request is rejected if waiting would cause a deadlock. This

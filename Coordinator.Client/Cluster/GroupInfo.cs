@@ -51,7 +51,6 @@ public sealed record GroupInfo
     /// Gets the time until which the group grants no leases after a restore, or <see langword="null"/> if the group
     /// reports no such time.
     /// </summary>
-    /// <remarks>Servers before version 0.3.0 delay leases until <see cref="GrantsHeldBackUntil"/>.</remarks>
     public DateTimeOffset? LeasesHeldBackUntil { get; init; }
 
     /// <summary>Gets the number of up-to-date voters that can fail without the group losing its quorum.</summary>

@@ -49,7 +49,7 @@ public sealed record ConfigEntry
     /// <summary>Gets the log position of the response that contained this entry.</summary>
     public LogPosition Position { get; init; }
 
-    /// <summary>Whether the server marked the value as secret. Earlier server versions mark nothing.</summary>
+    /// <summary>Whether the server marked the value as secret.</summary>
     internal bool IsSecret { get; init; }
 
     /// <summary>Whether the value is a secret in plaintext that the server would encrypt in a new write.</summary>

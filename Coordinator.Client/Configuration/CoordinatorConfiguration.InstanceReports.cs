@@ -35,10 +35,7 @@ public partial class CoordinatorConfiguration
     }
 
     /// <summary>Extracts the instance reports from a cluster response.</summary>
-    /// <exception cref="CoordinatorException">
-    /// The request was rejected, or the server runs an older version that does not support instance reports.
-    /// </exception>
-    internal static InstanceReports ReportsOf(ClusterAnswer response) => response.Error == ErrorCode.Ok
-        ? response.Instances ?? throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, "")
-        : throw CoordinatorExceptionFactory.Of(response.Error == ErrorCode.InvalidRequest ? ErrorCode.MemberNotUpgraded : response.Error, response.Message);
+    /// <exception cref="CoordinatorException">The request was rejected.</exception>
+    internal static InstanceReports ReportsOf(ClusterAnswer response) =>
+        response.Error == ErrorCode.Ok ? response.Instances : throw CoordinatorExceptionFactory.Of(response.Error, response.Message);
 }

@@ -32,19 +32,8 @@ internal static class AcquireRequestExecutor
         TimeSpan remaining = wait;
         for (int grants = 1; ; grants++)
         {
-            CallResult completion;
-            try
-            {
-                AcquireOperation acquire = new(request, remaining) { CalledAt = attemptStart };
-                completion = await groups.RunAsync(acquire, scope, cancellationToken).ConfigureAwait(false);
-            }
-            // The request passed the client's validation. If a server still reports it as invalid, that server runs an
-            // older version that does not support the requested option.
-            catch (CoordinatorException e) when (e.Code == ErrorCode.InvalidRequest && NeedsNewerServer(request))
-            {
-                throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, "");
-            }
-
+            AcquireOperation acquire = new(request, remaining) { CalledAt = attemptStart };
+            CallResult completion = await groups.RunAsync(acquire, scope, cancellationToken).ConfigureAwait(false);
             if (completion is not CallResult.Acquired { Holding: var holding })
                 return null;
             // The process might have been paused since the lock was granted. Never return a lock that is already lost.
@@ -68,8 +57,6 @@ internal static class AcquireRequestExecutor
             remaining = wait == Timeout.InfiniteTimeSpan ? wait : left > TimeSpan.Zero ? left : TimeSpan.Zero;
         }
     }
-
-    private static bool NeedsNewerServer(AcquireRequest request) => request is { IsUpgradeable: true } or { AtLeast.Ticks: > 0 } or { Run: not null };
 
     public static void CheckWait(TimeSpan wait)
     {

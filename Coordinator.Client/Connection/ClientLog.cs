@@ -22,8 +22,8 @@ internal static partial class ClientLog
     {
         switch (happened)
         {
-            case ClientDiagnosticEvent.Connected(var endpoint, var siloId):
-                Connected(log, isWithinProcess ? LogLevel.Debug : LogLevel.Information, group, endpoint, siloId);
+            case ClientDiagnosticEvent.Connected(var endpoint, var siloId, var release):
+                Connected(log, isWithinProcess ? LogLevel.Debug : LogLevel.Information, group, endpoint, siloId, release);
                 break;
             case ClientDiagnosticEvent.ClusterChanged(var endpoint, var clusterId, var former):
                 AnotherCluster(log, endpoint, clusterId, former);
@@ -79,8 +79,8 @@ internal static partial class ClientLog
         }
     }
 
-    [LoggerMessage(EventId = 4000, Message = "Connected to {Endpoint} (server {SiloId}) for group {Group}")]
-    private static partial void Connected(ILogger log, LogLevel level, int group, string endpoint, string siloId);
+    [LoggerMessage(EventId = 4000, Message = "Connected to {Endpoint} (server {SiloId}) for group {Group}. The server's release is {Release}")]
+    private static partial void Connected(ILogger log, LogLevel level, int group, string endpoint, string siloId, string release);
 
     [LoggerMessage(EventId = 4001, Message = "Not connected to {Endpoint}: {Reason}")]
     private static partial void NotConnected(ILogger log, LogLevel level, string endpoint, string reason);

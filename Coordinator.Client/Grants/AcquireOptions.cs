@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics;
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
@@ -52,8 +51,7 @@ public sealed record AcquireOptions
     /// <remarks>
     /// <para>Use this option to prevent instances that start slightly later from repeating work that must run only
     /// once. Time in which the cluster is down or has no leader does not count, so an outage extends the period.</para>
-    /// <para>The option requires a cluster whose upgrade to feature level 10 is confirmed. It cannot be combined with
-    /// <see cref="IsReentrant"/> or <see cref="KeepAfterRelease"/>.</para>
+    /// <para>The option cannot be combined with <see cref="IsReentrant"/> or <see cref="KeepAfterRelease"/>.</para>
     /// </remarks>
     /// <example>
     /// <code>
@@ -82,10 +80,6 @@ public sealed record AcquireOptions
     /// exclusion between tasks of the same client.
     /// </remarks>
     public bool IsReentrant { get; init; }
-
-    /// <summary>The earlier name of <see cref="RejectDeadlock"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool? RefusesDeadlock { get => RejectDeadlock; init => RejectDeadlock = value; }
 
     /// <summary>
     /// Gets a value indicating whether a wait that would deadlock is rejected with

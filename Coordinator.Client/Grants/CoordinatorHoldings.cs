@@ -229,17 +229,7 @@ public abstract class CoordinatorHoldings
         do
         {
             Query query = new() { FindHoldings = find.Clone() };
-            page = await Groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
-            // The server runs an older version that cannot filter by waiters, so filter in the client.
-            if (page.Error == ErrorCode.InvalidRequest)
-            {
-                await foreach (HoldingDescription holding in ListInAsync(group, prefix, cancellationToken).ConfigureAwait(false))
-                {
-                    if (holding.Waiters.Count > 0)
-                        yield return holding;
-                }
-                yield break;
-            }
+            page = await Groups.ReadAsync(query, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
             foreach (LockInfo info in page.Locks)
                 yield return HoldingDescription.Of(info);
             // Continue after the last resource that the server examined. The server reports that position even if the

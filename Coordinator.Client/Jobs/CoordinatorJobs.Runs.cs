@@ -40,27 +40,21 @@ public partial class CoordinatorJobs
         return response.Result.Error switch
         {
             ErrorCode.Ok or ErrorCode.ScheduleReplaced => session,
-            // The request passed the client's validation. If a server still reports it as invalid, that server runs an
-            // older version that does not support jobs.
-            ErrorCode.InvalidRequest => throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, ""),
             _ => throw CoordinatorExceptionFactory.Of(response.Result.Error, response.Message, quota: response.Result.Quota),
         };
     }
 
     /// <summary>Ends the registration that <see cref="FollowAsync"/> created, if it still exists.</summary>
-    /// <returns><see langword="false"/> if the cluster's feature level does not support the request.</returns>
-    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
-    internal async Task<bool> TryUnregisterAsync(string name, CancellationToken cancellationToken)
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
+    internal async Task UnregisterAsync(string name, CancellationToken cancellationToken)
     {
         try
         {
             await FollowAsync(new PutJob { Name = name, Unregister = true }, cancellationToken).ConfigureAwait(false);
-            return true;
         }
-        // The cluster has already ended the registration of a session that lost its permission.
-        catch (CoordinatorException e) when (e.Code is ErrorCode.MemberNotUpgraded or ErrorCodes.PermissionDenied)
+        catch (CoordinatorException e) when (e.Code == ErrorCodes.PermissionDenied)
         {
-            return e.Code == ErrorCodes.PermissionDenied;
+            // The cluster has already ended the registration of a session that lost its permission.
         }
     }
 
@@ -77,15 +71,14 @@ public partial class CoordinatorJobs
     {
         put.Once = true;
         CommandResult result = await _groups.ExecuteAsync(
-            new WriteOperation(new Command { PutJob = put }), GroupRoutingKey.Of(put.Name), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
-        return result.Error == ErrorCode.Ok ? result.Token : throw CoordinatorExceptionFactory.Of(ErrorCode.MemberNotUpgraded, "");
+            new WriteOperation(new Command { PutJob = put }), GroupRoutingKey.Of(put.Name), cancellationToken).ConfigureAwait(false);
+        return result.Token;
     }
 
     /// <summary>Reports the due times of a job that were skipped or that wait for a slot.</summary>
     /// <returns>
     /// Whether the cluster recorded skipped times. It ignores a repeated or outdated report.
     /// </returns>
-    /// <exception cref="CoordinatorException">The cluster is below feature level 13.</exception>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     internal async Task<bool> ReportAsync(string name, DueTimeReport report, CancellationToken cancellationToken)
     {

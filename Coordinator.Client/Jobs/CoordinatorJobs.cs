@@ -14,8 +14,6 @@ namespace Coordinator.Client;
 public partial class CoordinatorJobs
 {
     private const int MaxPastRuns = 20;
-    private const int FailuresLevel = 14;
-    private const int CancellationLevel = 15;
 
     private readonly ClientGroupRouter _groups;
 
@@ -102,9 +100,8 @@ public partial class CoordinatorJobs
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="scheduledFor"/> is before 1970.</exception>
     /// <exception cref="CoordinatorException">
     /// The request was rejected. The code is <see cref="ErrorCode.RunNotDue"/> if the time is in the future,
-    /// <see cref="ErrorCode.RunAlreadyStarted"/> if the run for that time is in progress,
-    /// <see cref="ErrorCode.TooManyWaiters"/> if 50 requested runs are waiting (20 below feature level 14), and
-    /// <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 11.
+    /// <see cref="ErrorCode.RunAlreadyStarted"/> if the run for that time is in progress, and
+    /// <see cref="ErrorCode.TooManyWaiters"/> if 50 requested runs are waiting.
     /// </exception>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> RerunAsync(string name, DateTimeOffset scheduledFor, CancellationToken cancellationToken = default)
@@ -123,7 +120,6 @@ public partial class CoordinatorJobs
             ErrorCode.RunAlreadyStarted => throw CoordinatorExceptionFactory.Of(code, $"{failed}: that run is in progress. Wait until it has ended."),
             ErrorCode.TooManyWaiters => throw CoordinatorExceptionFactory.Of(code,
                 $"{failed}: too many requested runs are waiting. Wait until one has started."),
-            _ when IsUnsupported(code) => throw NotUpgraded($"{failed}: reruns require", level: 11),
             _ => throw CoordinatorExceptionFactory.Of(code, response.Message),
         };
     }
@@ -142,9 +138,6 @@ public partial class CoordinatorJobs
     /// A token that cancels the wait for the response. The run might still be stopped.
     /// </param>
     /// <returns><see langword="true"/> if the run was in progress, or <see langword="false"/> otherwise.</returns>
-    /// <exception cref="CoordinatorException">
-    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 14.
-    /// </exception>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> StopRunAsync(string name, long? fencingToken = null, CancellationToken cancellationToken = default)
     {
@@ -152,7 +145,7 @@ public partial class CoordinatorJobs
         if (fencingToken is { } token)
             ArgumentOutOfRangeException.ThrowIfNegativeOrZero(token, nameof(fencingToken));
         ChangeJob stop = new() { Name = name, Change = JobChange.StopRun, Token = fencingToken ?? 0 };
-        return await ChangeRunsAsync(stop, $"Stopping a run of job '{name}' requires", FailuresLevel, cancellationToken).ConfigureAwait(false) != 0;
+        return await ChangeRunsAsync(stop, cancellationToken).ConfigureAwait(false) != 0;
     }
 
     /// <summary>Cancels all waiting retries, reruns and requested runs of a job.</summary>
@@ -165,9 +158,6 @@ public partial class CoordinatorJobs
     /// A token that cancels the wait for the response. The runs might still be canceled.
     /// </param>
     /// <returns>The number of canceled runs, which is 0 if the job does not exist.</returns>
-    /// <exception cref="CoordinatorException">
-    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 15.
-    /// </exception>
     public virtual Task<int> CancelWaitingRunsAsync(string name, CancellationToken cancellationToken = default) =>
         CancelAsync(name, scheduledFor: null, cancellationToken);
 
@@ -179,9 +169,6 @@ public partial class CoordinatorJobs
     /// </param>
     /// <returns>1 if the run was waiting, or 0 otherwise.</returns>
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="scheduledFor"/> is before 1970.</exception>
-    /// <exception cref="CoordinatorException">
-    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 15.
-    /// </exception>
     public virtual Task<int> CancelWaitingRunsAsync(string name, DateTimeOffset scheduledFor, CancellationToken cancellationToken = default) =>
         CancelAsync(name, scheduledFor, cancellationToken);
 
@@ -194,9 +181,6 @@ public partial class CoordinatorJobs
     /// <param name="prefix">The name prefix. An empty prefix matches all jobs.</param>
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <returns>The failures, with the latest due time first.</returns>
-    /// <exception cref="CoordinatorException">
-    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 14.
-    /// </exception>
     public virtual IAsyncEnumerable<JobFailureDescription> ListFailuresAsync(string prefix = "", CancellationToken cancellationToken = default) =>
         new InlineResumingEnumerable<JobFailureDescription>(ListFailuresInOrderAsync(prefix, cancellationToken));
 
@@ -204,8 +188,7 @@ public partial class CoordinatorJobs
     /// <remarks>
     /// A waiting retry still starts, unless you also call
     /// <see cref="CancelWaitingRunsAsync(string, DateTimeOffset, CancellationToken)"/>. The health check of a scheduled
-    /// job is not affected. From feature level 15, a <c>@manual</c> job is healthy again when the failure of its latest
-    /// run is dismissed.
+    /// job is not affected. A <c>@manual</c> job is healthy again when the failure of its latest run is dismissed.
     /// </remarks>
     /// <param name="name">The name of the job.</param>
     /// <param name="scheduledFor">The due time of the failed run.</param>
@@ -214,15 +197,12 @@ public partial class CoordinatorJobs
     /// </param>
     /// <returns><see langword="true"/> if the failure existed, or <see langword="false"/> otherwise.</returns>
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="scheduledFor"/> is before 1970.</exception>
-    /// <exception cref="CoordinatorException">
-    /// The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is below feature level 14.
-    /// </exception>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> DismissFailureAsync(string name, DateTimeOffset scheduledFor, CancellationToken cancellationToken = default)
     {
         AcquireRequestExecutor.CheckName(name);
         ChangeJob dismiss = new() { Name = name, Change = JobChange.DismissFailure, DueUnixMs = DueMsOf(scheduledFor) };
-        return await ChangeRunsAsync(dismiss, $"Dismissing a failure of job '{name}' requires", FailuresLevel, cancellationToken).ConfigureAwait(false) != 0;
+        return await ChangeRunsAsync(dismiss, cancellationToken).ConfigureAwait(false) != 0;
     }
 
     /// <summary>Removes a job that no instance registers anymore, together with its past runs and failures.</summary>
@@ -246,33 +226,24 @@ public partial class CoordinatorJobs
         return scheduledFor.ToUnixTimeMilliseconds();
     }
 
-    // The request passed the client's validation, so only an older server can consider it invalid.
-    private static bool IsUnsupported(ErrorCode code) => code is ErrorCode.InvalidRequest or ErrorCode.MemberNotUpgraded;
-
-    private static CoordinatorException NotUpgraded(string requires, int level) => CoordinatorExceptionFactory.Of(
-        ErrorCode.MemberNotUpgraded,
-        $"{requires} feature level {level}. Upgrade all servers, or all instances that host Coordinator. "
-            + $"Then run \"coordctl confirm-upgrade\" or call Cluster.ConfirmUpgradeAsync({level}).");
-
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     private async Task<int> CancelAsync(string name, DateTimeOffset? scheduledFor, CancellationToken cancellationToken)
     {
         AcquireRequestExecutor.CheckName(name);
         ChangeJob cancel = new() { Name = name, Change = JobChange.CancelWaiting, DueUnixMs = scheduledFor is { } due ? DueMsOf(due) : 0 };
-        string requires = $"Canceling the waiting runs of job '{name}' requires";
-        return (int)await ChangeRunsAsync(cancel, requires, CancellationLevel, cancellationToken).ConfigureAwait(false);
+        return (int)await ChangeRunsAsync(cancel, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Sends a change of individual runs. The returned token is 0 if no run matched.</summary>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
-    private async Task<long> ChangeRunsAsync(ChangeJob change, string requires, int level, CancellationToken cancellationToken)
+    private async Task<long> ChangeRunsAsync(ChangeJob change, CancellationToken cancellationToken)
     {
         CallResult completion = await _groups
             .RunAsync(new WriteOperation(new Command { ChangeJob = change }), GroupRoutingKey.Of(change.Name), cancellationToken).ConfigureAwait(false);
         (CommandAnswer response, _) = (CallResult.Responded)completion;
         ErrorCode code = response.Result.Error;
         return code is ErrorCode.Ok or ErrorCode.JobNotFound ? response.Result.Token
-            : throw (IsUnsupported(code) ? NotUpgraded(requires, level) : CoordinatorExceptionFactory.Of(code, response.Message));
+            : throw CoordinatorExceptionFactory.Of(code, response.Message);
     }
 
     /// <summary>Returns the groups that can contain names with a prefix.</summary>
@@ -297,15 +268,7 @@ public partial class CoordinatorJobs
             do
             {
                 ListJobFailures list = new() { Prefix = prefix, BeforeNumber = page?.JobFailures[^1].Number ?? 0 };
-                try
-                {
-                    page = await _groups.ReadAsync(new Query { ListJobFailures = list }, GroupRoutingKey.OfGroup(group), cancellationToken)
-                        .ConfigureAwait(false);
-                }
-                catch (CoordinatorException e) when (IsUnsupported(e.Code))
-                {
-                    throw NotUpgraded("Listing job failures requires", FailuresLevel);
-                }
+                page = await _groups.ReadAsync(new Query { ListJobFailures = list }, GroupRoutingKey.OfGroup(group), cancellationToken).ConfigureAwait(false);
                 failures.AddRange(page.JobFailures);
             }
             while (page.More);

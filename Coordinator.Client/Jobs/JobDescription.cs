@@ -39,7 +39,7 @@ public sealed record JobDescription
 
     /// <summary>
     /// Gets up to 20 ranges of due times that did not run, from newest to oldest. In a listing, only the latest range
-    /// is included. The list is empty below feature level 13.
+    /// is included.
     /// </summary>
     public IReadOnlyList<SkippedRunsDescription> Skipped { get; init; } = [];
 
@@ -62,8 +62,7 @@ public sealed record JobDescription
 
     /// <summary>Gets the number of unresolved failures that were dropped because the list was full.</summary>
     /// <value>
-    /// The count is reset 30 days after the latest drop, and when a dismissal leaves the job without failures. It is 0
-    /// below feature level 15.
+    /// The count is reset 30 days after the latest drop, and when a dismissal leaves the job without failures.
     /// </value>
     public long DroppedFailures { get; init; }
 
@@ -72,9 +71,6 @@ public sealed record JobDescription
 
     /// <summary>Gets the <see cref="Waiting"/> runs that can still start.</summary>
     internal IEnumerable<PendingRunDescription> Startable => Waiting.Where(run => JobStatusRules.CanStart(run.IsAskedFor, IsPaused));
-
-    /// <summary>Gets a value indicating whether the feature level allows waiting runs to be canceled.</summary>
-    internal bool IsCancelable { get; init; }
 
     internal static JobDescription Of(JobInfo info) => new()
     {
@@ -92,7 +88,6 @@ public sealed record JobDescription
         LastSuccessAgo = info.LastSuccessUs < 0 ? null : TimeSpan.FromMicroseconds(info.LastSuccessUs),
         UnresolvedFailures = info.UnresolvedFailures,
         DroppedFailures = info.DroppedFailures,
-        IsCancelable = info.Cancelable,
     };
 }
 

@@ -65,10 +65,6 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
     /// detected per session. In that case, the request is rejected if it would wait for the client's own
     /// readers.</para>
     /// </remarks>
-    /// <exception cref="CoordinatorException">
-    /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is not
-    /// yet confirmed to run at the feature level that upgradeable locks require.
-    /// </exception>
     /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<ReaderWriterLockHandle> AcquireUpgradeableReadLockAsync(

@@ -9,7 +9,7 @@ internal abstract record ClientDiagnosticEvent
     {
     }
 
-    public sealed record Connected(string Endpoint, string SiloId) : ClientDiagnosticEvent;
+    public sealed record Connected(string Endpoint, string SiloId, string Release) : ClientDiagnosticEvent;
 
     /// <summary>
     /// The endpoint now belongs to a different cluster, either a restored cluster or an unrelated one.

@@ -71,7 +71,7 @@ internal sealed partial class ClientStateMachine
         if (_cluster.LearnGroups(welcome.Groups))
             OnGroupsLearned();
 
-        _connection.Begin(welcome.SiloId, welcome.Outage);
+        _connection.Begin(welcome.SiloId, welcome.Outage, welcome.Release);
         _leaderSwitcher.OnWelcome();
         _quorum.Begin();
 

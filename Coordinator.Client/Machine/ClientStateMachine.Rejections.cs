@@ -5,10 +5,6 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles transient rejections, permanent rejections and protocol failures from servers.</summary>
 internal sealed partial class ClientStateMachine
 {
-    // A connection might have reached the server's request limit if at least this many acquire requests are waiting
-    // on it. Older servers accept only 1,024 open requests per connection, including waiting requests.
-    private const int MinCrowdingWaits = 900;
-
     private void OnTransientRejection(ClientOperation operation, ErrorCode code, string message, string leaderHint)
     {
         // No caller is waiting for this acquire request, and it is being canceled. It is resent only if the cancel
@@ -17,8 +13,6 @@ internal sealed partial class ClientStateMachine
             operation.RetryAt = TimeSpan.MaxValue;
         else
             _operations.RetryLater(operation);
-        if (code == ErrorCode.Overloaded && operation is not AcquireOperation { IsTry: false })
-            AbandonNewestWait();
         // A new leader might lack the releases that this command must follow. The server is healthy (safety rule 32).
         if (code == ErrorCode.ReplicaBehind && operation is CommandOperation { OrderedTerm: not 0 })
             RepeatReleases();
@@ -33,26 +27,6 @@ internal sealed partial class ClientStateMachine
             _quorum.CheckBy(_clock.Monotonic);
         if (_connection.OnRejection(code, message, leaderHint, () => _operations.All.Any(MustDrain)) is { } reason)
             DropLink(reason);
-    }
-
-    /// <summary>
-    /// Makes room for one more request on the connection to an overloaded server. If waiting acquire requests use up
-    /// the connection's request limit, the server might reject the release request that would unblock them. The client
-    /// therefore abandons the newest waiting request on this connection. The abandoned request keeps its position in
-    /// the lock's queue and is resent shortly afterward.
-    /// </summary>
-    private void AbandonNewestWait()
-    {
-        if (_operations.WaitsOnWire < MinCrowdingWaits)
-            return;
-        AcquireOperation[] waits = [.. _operations.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true })];
-        AcquireOperation last = waits.MaxBy(acquire => acquire.Id)!;
-        _operations.Abandon(last);
-        _operations.OffWire(last);
-        // An acquire request that has no caller is being canceled. It is resent only if the cancel request finds no
-        // record of it in the cluster.
-        last.RetryAt = last.Caller is null ? TimeSpan.MaxValue : _clock.Monotonic + _options.MaxBackoff;
-        _operations.Arm(last);
     }
 
     /// <summary>
@@ -102,8 +76,6 @@ internal sealed partial class ClientStateMachine
         }
         else
         {
-            if (failure.Code == ErrorCode.RequestTooLarge)
-                RejectTooLarge(failure);
             DropLink($"The server rejected a frame: {failure.Code}. {failure.Message}");
         }
     }
@@ -135,26 +107,5 @@ internal sealed partial class ClientStateMachine
             _grants.Withdraw(acquire);
         else
             _grants.Resolve(acquire);
-    }
-
-    /// <summary>
-    /// Fails the writes whose frames exceed the request size limit. An older server counts the frame overhead against
-    /// the limit, and closes the connection without identifying the oversized frame. If the client kept resending that
-    /// frame, the server would close every new connection until the session expired.
-    /// </summary>
-    private void RejectTooLarge(Failure failure)
-    {
-        foreach (ClientOperation operation in _operations.InOrder())
-        {
-            if (operation is not WriteOperation { IsOnWire: true } || operation.Frame!.CalculateSize() <= Limits.RequestBytesMax)
-                continue;
-            _callers.Complete(operation, operation.Sends > 1
-                ? new CallResult.OutcomeUnknown("The write is too large for this server. Another server may have applied an earlier attempt.")
-                : new CallResult.Rejected(failure.Code, failure.Message));
-            if (operation.Sends > 1)
-                _operations.CloseInDoubt(operation);
-            else
-                _operations.Close(operation);
-        }
     }
 }

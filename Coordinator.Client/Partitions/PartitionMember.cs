@@ -258,9 +258,7 @@ internal sealed class PartitionMember
             QueryAnswer page = await _groups.ReadAsync(query, GroupRoutingKey.OfPrefix(prefix), CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
 
-            // An older server lists all locks.
-            if (page.Locks.All(held => held.Waiters.Count + held.WaitersLeftOut > 0))
-                awaited = [.. page.Locks.Select(held => held.Name[prefix.Length..])];
+            awaited = [.. page.Locks.Select(held => held.Name[prefix.Length..])];
         }
         catch (Exception e) when (IsRequestFailure(e))
         {

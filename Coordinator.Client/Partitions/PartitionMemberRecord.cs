@@ -14,7 +14,4 @@ internal sealed record PartitionMemberRecord(string Id, string Name, int MaxPart
 
     /// <inheritdoc cref="PartitionMemberSettings.ServiceIndex"/>
     public int ServiceIndex { get; init; } = -1;
-
-    /// <summary>Whether the member's version reads the keys that hold the changes of names and of the plan.</summary>
-    public bool ReadsChanges { get; init; }
 }

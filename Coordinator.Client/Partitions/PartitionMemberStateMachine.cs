@@ -67,8 +67,6 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     // The host allows the handover two thirds of its shutdown timeout.
     private TimeSpan MaxExit => settings.HandoverTimeout * 1.5;
 
-    private bool AllReadChanges => _members.Values.All(member => member.Record.ReadsChanges);
-
     /// <summary>The time at which <see cref="Advance"/> must be called even without an input.</summary>
     public TimeSpan NextDue { get; private set; } = TimeSpan.MaxValue;
 
@@ -213,9 +211,8 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         }
 
         bool isMember = _members.TryGetValue(key, out (long Joined, PartitionMemberRecord Record) current);
-        bool hasOlderVersionJoined = isMember && !wasMember && !current.Record.ReadsChanges;
         bool isOwnRecordMissing = !isMember && key == _key;
-        if (hasOlderVersionJoined || isOwnRecordMissing)
+        if (isOwnRecordMissing)
             RewriteRecord();
 
         bool hasExited = entry is null && _exiting.Remove(key);
@@ -255,14 +252,14 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
         Dictionary<ulong, string> plan = _plan.Owners;
         int maxMoves = now < _coldStartEndsAt ? int.MaxValue : _nextStepAt is null && _exiting.Count == 0 ? MovesPerStep : 0;
         Dictionary<ulong, string> next = PartitionPlanner.Plan(_byAge, plan, _isSettled, _removedIds, maxMoves);
-        bool isStored = next.Count == plan.Count && next.All(one => plan.GetValueOrDefault(one.Key) == one.Value) && (!_plan.HasChanges || AllReadChanges);
+        bool isStored = next.Count == plan.Count && next.All(one => plan.GetValueOrDefault(one.Key) == one.Value);
         if (isStored)
         {
             _uncheckedSince = null;
             return null;
         }
         _planWriteAt = now + WriteDelay;
-        return _plan.WriteOf(next, AllReadChanges);
+        return _plan.WriteOf(next);
     }
 
     private PartitionMemberAction? NextWrite(TimeSpan now)
@@ -296,7 +293,7 @@ internal sealed class PartitionMemberStateMachine(string service, string id, str
     private PartitionMemberAction.WriteMember WriteRecord(PartitionSet known)
     {
         // A service's name can be so long that only the member's own key is valid.
-        if (_written is not null && AllReadChanges && ResourceName.Problem(ChangesKey) is null
+        if (_written is not null && ResourceName.Problem(ChangesKey) is null
             && PartitionRecordCodec.EncodeChanges(_written.Names, known.Names) is { } changes)
         {
             return new PartitionMemberAction.WriteMember(ChangesKey, changes);

@@ -81,7 +81,7 @@ internal static class PartitionRecordCodec
             new PartitionSet(ApplyChanges(ReadNames(reader), entry, changes)), ReadIds());
         return reader.BaseStream.Position == reader.BaseStream.Length
             ? member
-            : member with { Unhealthy = ReadIds(), Blocked = ReadIds(), ServiceIndex = reader.ReadInt32(), ReadsChanges = true };
+            : member with { Unhealthy = ReadIds(), Blocked = ReadIds(), ServiceIndex = reader.ReadInt32() };
 
         HashSet<ulong> ReadIds() => [.. ReadList(reader, reader.ReadUInt64)];
     });

@@ -22,7 +22,7 @@ internal static class PartitionedServiceKeyNames
 
     public static string MembersOf(string service) => service + Folder + "members/";
 
-    /// <summary>Returns the key of a source list. Earlier versions ignore unknown keys among the members.</summary>
+    /// <summary>Returns the key of a source list.</summary>
     public static string SourceOf(string service) => MembersOf(service) + "~source";
 
     public static string JobSourceOf(string job) => MembersOf(job) + "~job-source";

@@ -19,9 +19,6 @@ internal sealed class StoredPartitionPlan(string service)
 
     public bool Exists => _revision != 0;
 
-    /// <summary>Whether a version that reads only the whole plan has an outdated view.</summary>
-    public bool HasChanges { get; private set; }
-
     /// <summary>Applies a change of a stored key. The entry is <see langword="null"/> for a deletion.</summary>
     /// <returns>Whether the key is part of the plan.</returns>
     public bool TryApply(string key, ConfigEntry? entry)
@@ -33,19 +30,17 @@ internal sealed class StoredPartitionPlan(string service)
         else
             return false;
         Dictionary<ulong, string> changes = _changes is null ? [] : PartitionRecordCodec.DecodePlanChanges(_changes.Value, _revision);
-        HasChanges = changes.Count > 0;
         Owners = _whole.Where(one => !changes.ContainsKey(one.Key)).Concat(changes.Where(one => one.Value != NoMember)).ToDictionary();
         return true;
     }
 
     /// <summary>Returns the write that stores a plan, on the condition that both keys are unchanged.</summary>
-    /// <param name="allowsChanges">Whether every member reads the changes.</param>
-    public PartitionMemberAction.WritePlan WriteOf(Dictionary<ulong, string> next, bool allowsChanges)
+    public PartitionMemberAction.WritePlan WriteOf(Dictionary<ulong, string> next)
     {
         Dictionary<ulong, string> changes = _whole.Keys.Union(next.Keys).Where(id => _whole.GetValueOrDefault(id) != next.GetValueOrDefault(id))
             .ToDictionary(id => id, id => next.GetValueOrDefault(id, NoMember));
         Check[] unchanged = [Check.ModifyRevision(_key).Is(_revision), Check.ModifyRevision(_changesKey).Is(_changes?.ModifyRevision ?? 0)];
-        return allowsChanges && PartitionRecordCodec.AreFew(changes.Count, _whole.Count)
+        return PartitionRecordCodec.AreFew(changes.Count, _whole.Count)
             ? new PartitionMemberAction.WritePlan(_changesKey, PartitionRecordCodec.EncodePlanChanges(changes, _revision), unchanged)
             : new PartitionMemberAction.WritePlan(_key, PartitionRecordCodec.Encode(next), unchanged);
     }

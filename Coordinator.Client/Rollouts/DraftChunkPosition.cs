@@ -6,7 +6,7 @@ namespace Coordinator.Client.Rollouts;
 
 /// <summary>The position of one piece in a draft that is too large for one value.</summary>
 /// <remarks>
-/// Invariant: an instance validates the draft only after it has all pieces. Earlier versions ignore the keys of pieces.
+/// Invariant: an instance validates the draft only after it has all pieces.
 /// The last piece is empty, so that one small transaction can complete all parts of a draft together.
 /// </remarks>
 internal sealed record DraftChunkPosition(int Index, int Count)

@@ -7,7 +7,7 @@ namespace Coordinator.Client.Rollouts;
 /// </summary>
 /// <remarks>
 /// The marker has its own key, which contains the ID of the earlier rollout. That rollout's record is not written
-/// again, because earlier versions use its revision to identify the settings that it published.
+/// again, because its revision identifies the settings that it published.
 /// </remarks>
 internal static class EmptyRolloutRecorder
 {

@@ -13,12 +13,6 @@ namespace Coordinator.Client.Rollouts;
 /// <param name="newId">Generates rollout IDs. If <see langword="null"/>, the IDs are random.</param>
 internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Func<string>? newId = null)
 {
-    /// <summary>
-    /// The maximum number of changes below feature level 11. The publishing transaction needs one check and one step
-    /// for each change, and one more of each for the rollout record.
-    /// </summary>
-    private const int MaxChangesBefore = (Limits.TransactionOperationsMax / 2) - 1;
-
     private const int MaxRequestBytes = Limits.RequestBytesMax - (128 * 1024);
 
     private const int MaxDropTries = 100;
@@ -72,7 +66,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
         }
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
         string key = StoredRollout.KeyOf(folder, prefix);
-        await CheckSizeAsync(key, rollout, cancellationToken).ConfigureAwait(false);
+        CheckSize(rollout);
         long revision = await CheckOthersAsync(folder, rollout, cancellationToken).ConfigureAwait(false);
         long began = time.GetTimestamp();
         for (bool isFirst = true; ; isFirst = false)
@@ -379,7 +373,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             ErrorCode.ReleaseRefused, $"Rollout {rollout.Id} of the settings under \"{rollout.Prefix}\" was dropped: {rollout.Reason}");
 
     /// <summary>Throws if the rollout would be too large to publish or to revert.</summary>
-    private async Task CheckSizeAsync(string key, StoredRollout rollout, CancellationToken cancellationToken)
+    private static void CheckSize(StoredRollout rollout)
     {
         const string Advice = "Nothing was rolled out. Roll out a file with some of the changes first, and then the whole file.";
         if (rollout.Changes.Count > ReleaseRules.ChangesMax)
@@ -392,13 +386,6 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
         {
             throw CoordinatorExceptionFactory.Of(ErrorCode.RequestTooLarge,
                 $"The rollout is too large ({stored} bytes, including the name and the old and new value of each setting). {Advice}");
-        }
-        // Send a large transaction whose checks always fail. A cluster that could not publish the rollout rejects this
-        // transaction before any canary has received the rollout.
-        if (rollout.Changes.Count > MaxChangesBefore)
-        {
-            await store.ExecuteAsync([.. Enumerable.Repeat(Check.ModifyRevision(key).Is(long.MaxValue), Limits.TransactionOperationsMax)],
-                [Step.Put(key, "")], cancellationToken).ConfigureAwait(false);
         }
     }
 

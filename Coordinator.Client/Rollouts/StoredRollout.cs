@@ -89,7 +89,7 @@ internal sealed record StoredRollout
     /// <summary>
     /// The changes to secret values in a rollout that has ended. The server moves these changes out of
     /// <see cref="Changes"/>, so that the record does not keep a secret after its key is deleted and compacted. The
-    /// list is separate because an earlier version would mistake a missing value for a deletion.
+    /// list is separate because a change without a value is a deletion.
     /// </summary>
     public IReadOnlyList<SecretSettingChange>? Secrets { get; init; }
 
@@ -112,10 +112,7 @@ internal sealed record StoredRollout
     /// <summary>Returns the key that stores a draft while instances validate it.</summary>
     public string CheckKey(string folder) => folder + Prefix + CheckEnd + Id + Piece?.KeyEnd;
 
-    /// <summary>
-    /// Returns the key that stores a part of a draft (see <see cref="RolloutDraftWriter"/>). Earlier versions ignore
-    /// this key, so they cannot mistake the part for the whole draft.
-    /// </summary>
+    /// <summary>Returns the key that stores a part of a draft (see <see cref="RolloutDraftWriter"/>).</summary>
     public string PartKey(string folder) => folder + Prefix + PartEnd + Id + Piece?.KeyEnd;
 
     /// <summary>Returns whether this rollout was read from the key of a draft's part.</summary>

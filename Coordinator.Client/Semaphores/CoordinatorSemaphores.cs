@@ -107,10 +107,7 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     /// <see langword="true"/> if the limit was changed, or <see langword="false"/> if the semaphore has no holders or
     /// waiters. In that case, the next acquire request sets the limit.
     /// </returns>
-    /// <exception cref="CoordinatorException">
-    /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster's upgrade
-    /// to the required feature level is not confirmed.
-    /// </exception>
+    /// <exception cref="CoordinatorException">The cluster rejected the request.</exception>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<bool> SetLimitAsync(string name, int limit, CancellationToken cancellationToken = default)
     {

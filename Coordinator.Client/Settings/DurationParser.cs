@@ -40,7 +40,7 @@ internal static partial class DurationParser
         if (WithUnits().Match(text) is { Success: true } parts)
             return OfParts(parts);
 
-        // Earlier versions accepted every TimeSpan format, such as 00:00:.5.
+        // Accept the remaining TimeSpan formats, such as 00:00:.5.
         if (!text.Contains(':', StringComparison.Ordinal) || !TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan span))
             return null;
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using Microsoft.Extensions.Configuration;
@@ -29,16 +28,12 @@ internal static class OptionsBinder
         return problems;
     }
 
-    /// <summary>Returns whether a property is the earlier name of a renamed option.</summary>
-    public static bool IsHidden(PropertyInfo option) => option.GetCustomAttribute<EditorBrowsableAttribute>()?.State == EditorBrowsableState.Never;
-
     private static IReadOnlyList<string> Bind<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
         SettingReader settings, T options, int minNumber)
     {
-        // Earlier names are bound first, so that the current name takes precedence if both are set.
-        foreach (PropertyInfo option in typeof(T).GetProperties().Where(option => option.SetMethod is { IsPublic: true }).OrderByDescending(IsHidden))
+        foreach (PropertyInfo option in typeof(T).GetProperties().Where(option => option.SetMethod is { IsPublic: true }))
         {
-            string name = IsHidden(option) ? settings.Hide(option.Name) : option.Name;
+            string name = option.Name;
             object? value = option.GetValue(options) switch
             {
                 _ when option.PropertyType == typeof(string) => settings.OptionalText(name),

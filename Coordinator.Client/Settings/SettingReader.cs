@@ -10,7 +10,6 @@ namespace Coordinator.Client.Settings;
 internal sealed class SettingReader(IConfigurationSection section)
 {
     private readonly HashSet<string> _known = new(StringComparer.OrdinalIgnoreCase);
-    private readonly HashSet<string> _hidden = new(StringComparer.OrdinalIgnoreCase);
     private readonly Dictionary<string, object?> _defaults = [];
     private readonly List<string> _problems = [];
     private readonly List<string> _unused = [];
@@ -32,19 +31,11 @@ internal sealed class SettingReader(IConfigurationSection section)
 
     public void AddProblem(string problem) => _problems.Add(problem);
 
-    /// <summary>Omits the earlier name of a renamed option from the list of options in error messages.</summary>
-    /// <returns>The key.</returns>
-    public string Hide(string key)
-    {
-        _hidden.Add(key);
-        return key;
-    }
-
     public void AddNote(string note) => _notes.Add(note);
 
     /// <summary>
-    /// Reports a setting whose configured value has no effect. An existing cluster still starts, because earlier
-    /// versions accepted the setting. A new cluster is not bootstrapped until the setting is corrected.
+    /// Reports a setting whose configured value has no effect. An existing cluster still starts, but a new cluster is
+    /// not bootstrapped until the setting is corrected.
     /// </summary>
     public void AddUnused(string what) => _unused.Add(what);
 
@@ -170,11 +161,12 @@ internal sealed class SettingReader(IConfigurationSection section)
     /// <summary>Reports every key that has not been read as unknown. Call this method last.</summary>
     public void CheckForUnknownKeys()
     {
+        _problems.AddRange(RenamedOptions.FindProblems(section));
         foreach ((string path, string? value) in section.AsEnumerable(makePathsRelative: true))
         {
-            if (value is not null && !_known.Contains(path))
+            if (value is not null && !_known.Contains(path) && !RenamedOptions.IsOldName(path))
             {
-                string names = string.Join(", ", _known.Where(name => !name.Any(char.IsDigit) && !_hidden.Contains(name)).Order(StringComparer.Ordinal));
+                string names = string.Join(", ", _known.Where(name => !name.Any(char.IsDigit)).Order(StringComparer.Ordinal));
                 string beside = path.Contains("ConnectionString", StringComparison.OrdinalIgnoreCase)
                     ? $" The connection string belongs in ConnectionStrings:{section.Path}, outside this section."
                     : "";

@@ -13,7 +13,7 @@ namespace Coordinator.Client.Telemetry;
 internal static class RequestTracing
 {
     /// <summary>
-    /// The trace parent of a request that is not traced. Earlier servers ignore the value, because it is malformed.
+    /// The trace parent of a request that is not traced.
     /// </summary>
     public const string Untraced = "-";
 

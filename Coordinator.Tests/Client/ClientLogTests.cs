@@ -10,13 +10,32 @@ public sealed class ClientLogTests
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
+    [Theory]
+    [InlineData("9.1.0", "9.1.0")]
+    [InlineData("", "unknown")]
+    [InlineData("forged\nline", "unknown")]
+    public void The_handshake_carries_both_releases_and_the_client_only_logs_the_servers(string sent, string logged)
+    {
+        ClientStateMachineHost host = new();
+        RecordedLog log = new();
+        host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "a" } }));
+        host.Machine.Connected(host.Link, host.Now);
+        host.Pass(TimeSpan.Zero);
+        Assert.Matches(@"^\d+\.\d+\.\d+[^+]*$", host.Take().Hello.Release);
+
+        host.Receive(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = "a", Release = sent } });
+
+        ClientLog.Write(log, 0, Assert.Single(host.Logged.OfType<ClientDiagnosticEvent.Connected>()));
+        Assert.EndsWith($"The server's release is {logged}", Assert.Single(log.Lines).Text, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Every_event_is_logged_with_a_message_a_level_and_a_stable_id()
     {
         var log = new RecordedLog();
         ClientDiagnosticEvent[] events =
         [
-            new ClientDiagnosticEvent.Connected("http://a", "s"),
+            new ClientDiagnosticEvent.Connected("http://a", "s", "0.6.0"),
             new ClientDiagnosticEvent.NotConnected("http://a", "why", IsRepeated: false),
             new ClientDiagnosticEvent.NotConnected("http://a", "why", IsRepeated: true),
             new ClientDiagnosticEvent.ClusterChanged("http://a", "new", "old"),

@@ -48,15 +48,6 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_upgradeable_lock_is_rejected_by_older_servers_with_advice_to_confirm_the_cluster_upgrade()
-    {
-        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(
-            () => _client.ReaderWriterLocks.AcquireUpgradeableReadLockAsync(OfGroup1, WaitTimeout));
-        Assert.Equal(ErrorCode.MemberNotUpgraded, rejected.Code);
-        Assert.Contains("confirm the upgrade", rejected.Message, StringComparison.Ordinal);
-    }
-
-    [Fact]
     public async Task Requests_made_before_the_group_count_is_known_are_forwarded_in_order()
     {
         await using CoordinatorClient other = new(_silo.Address);

@@ -63,7 +63,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public void A_new_name_rewrites_a_long_member_record_only_alongside_a_member_of_an_earlier_version()
+    public void A_new_name_does_not_rewrite_a_long_member_record()
     {
         PartitionMemberStateMachine machine = new(Service, "a", "a", Settings);
         int revision = 0;
@@ -75,9 +75,6 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         Assert.Equal(PartitionSet.OfCount(999).Names, PartitionRecordCodec.DecodeMember(whole, Publish(999))!.Known.Names);
         Assert.Equal(900, PartitionRecordCodec.DecodeMember(Publish(900), added)!.Known.Names.Count);
         Assert.Equal(added.Key, Publish(901).Key);
-
-        Store(PartitionedServiceKeyNames.MembersOf(Service) + "b", EarlierMemberRecord());
-        Assert.Equal((whole.Key, whole.Key), (Publish(901).Key, Publish(902).Key));
 
         ConfigEntry Publish(int count)
         {
@@ -97,7 +94,7 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_few_changed_names_leave_the_whole_plan_unchanged_until_a_member_of_an_earlier_version_joins()
+    public async Task A_few_changed_names_leave_the_whole_plan_unchanged()
     {
         CoordinatorConfiguration keys = _cluster.CreateClient().Configuration;
         PartitionMember[] members = await StartAsync(400, "a", "b");
@@ -109,10 +106,6 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
             Assert.Equal(revision, (await ReadPlanAsync()).ModifyRevision);
         }
 
-        await keys.PutAsync(PartitionedServiceKeyNames.MembersOf(Service) + "b", EarlierMemberRecord(), new PutOptions { BindToSession = true });
-        Assert.Equal([199, 199], await CountsAsync(members, 5));
-        Assert.Equal(PartitionSet.OfCount(398).Ids.Order(), PartitionRecordCodec.DecodePlan((await ReadPlanAsync()).Value).Keys.Order());
-
         async Task<ConfigEntry> ReadPlanAsync() => (await keys.GetAsync(PartitionedServiceKeyNames.PlanOf(Service)))!;
     }
 
@@ -123,17 +116,21 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
     {
         CoordinatorConfiguration keys = _cluster.CreateClient().Configuration;
         StoredPartitionPlan plan = new(Service);
-        Dictionary<ulong, string> first = PartitionSet.OfCount(100).Ids.ToDictionary(id => id, _ => "a"), newer = new(first) { [1] = "b" };
-        Assert.True(await TryStoreAsync(plan.WriteOf(first, allowsChanges: true)));
-        PartitionMemberAction.WritePlan stale = plan.WriteOf(new Dictionary<ulong, string>(first) { [1] = "c" }, allowsChanges: isNewerPlanWhole);
+        Dictionary<ulong, string> first = AllOwnedBy("a");
+        Dictionary<ulong, string> newer = isNewerPlanWhole ? AllOwnedBy("b") : new(first) { [1] = "b" };
+        Assert.True(await TryStoreAsync(plan.WriteOf(first)));
+        PartitionMemberAction.WritePlan stale = plan.WriteOf(isNewerPlanWhole ? new(first) { [1] = "c" } : AllOwnedBy("c"));
 
-        Assert.True(await TryStoreAsync(plan.WriteOf(newer, allowsChanges: !isNewerPlanWhole)));
+        Assert.NotEqual(stale.Key, plan.WriteOf(newer).Key);
+        Assert.True(await TryStoreAsync(plan.WriteOf(newer)));
         Assert.False(await TryStoreAsync(stale));
         Assert.Equal(newer, plan.Owners);
 
         // A whole plan supersedes the changes that remain stored.
-        Assert.True(await TryStoreAsync(plan.WriteOf(first, allowsChanges: false)));
-        Assert.Equal(first, plan.Owners);
+        Assert.True(await TryStoreAsync(plan.WriteOf(AllOwnedBy("d"))));
+        Assert.Equal(AllOwnedBy("d"), plan.Owners);
+
+        static Dictionary<ulong, string> AllOwnedBy(string member) => PartitionSet.OfCount(100).Ids.ToDictionary(id => id, _ => member);
 
         async Task<bool> TryStoreAsync(PartitionMemberAction.WritePlan write)
         {
@@ -271,14 +268,6 @@ public sealed class PartitionFailureTests : IAsyncLifetime, IDisposable
         owner.Advance(TimeSpan.Zero, steps);
 
         Assert.Equal(new PartitionMemberAction.Release("0", PartitionStopReason.Lost), Assert.Single(steps));
-    }
-
-    /// <summary>Encodes member "b" with only the ID, the name, the maximum, the partitions and the failures.</summary>
-    private static byte[] EarlierMemberRecord()
-    {
-        byte[] record = new byte[64];
-        Assert.True(System.IO.Compression.BrotliEncoder.TryCompress([1, (byte)'b', 0, .. new byte[12]], record, out _));
-        return record;
     }
 
     private async Task<PartitionMember[]> StartAsync(int count, params string[] names)

@@ -1,6 +1,5 @@
 using Coordinator.Client.Machine;
 using Coordinator.Contracts;
-using Google.Protobuf;
 
 namespace Coordinator.Tests.Client;
 
@@ -91,32 +90,6 @@ public sealed class RetryTests
         Assert.Equal(put, _host.Take());
         _host.Respond(put, Outcome.Done);
         Assert.IsType<CallResult.Responded>(_host.Completed[caller]);
-    }
-
-    [Fact]
-    public void The_client_suspends_one_waiting_acquire_request_when_a_release_is_rejected_as_overloaded()
-    {
-        var (holding, _) = _host.AcquireNow();
-        ClientFrame wait = new();
-        for (int i = 0; i < 950; i++)
-        {
-            AcquireRequest permit = new() { Kind = HoldingKind.Semaphore, Names = [$"imports/{i}"], Permits = 1, Limit = 3 };
-            _host.Submit(new AcquireOperation(permit, Timeout.InfiniteTimeSpan));
-            wait = _host.Take(Command.OperationOneofCase.AcquireLock);
-        }
-        object caller = _host.Submit(new ReleaseOperation(holding));
-        ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLock);
-        _host.Respond(release, ErrorCode.Overloaded);
-
-        ClientFrame abandon = _host.Take();
-        Assert.Equal((wait.CorrelationId, true), (abandon.CorrelationId, abandon.Abandon is not null));
-        _host.PassTicking(TimeSpan.FromMilliseconds(100));
-        Assert.Equal(release, _host.Take());
-        _host.Respond(release, Outcome.Released);
-        Assert.IsType<CallResult.Released>(_host.Completed[caller]);
-
-        _host.PassTicking(TimeSpan.FromSeconds(2));
-        Assert.Equal(wait, _host.TakeNext(frame => frame.Command is not null));
     }
 
     [Fact]
@@ -576,38 +549,6 @@ public sealed class RetryTests
             Failure = new Failure { Code = ErrorCode.InvalidRequest, Message = "no" },
         });
         Assert.Equal(ErrorCode.InvalidRequest, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
-    }
-
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void An_oversized_request_is_not_resent_after_a_connection_level_RequestTooLarge_failure(bool isRepeated)
-    {
-        _host.AcquireNow();
-        PutConfig large = new() { Key = "k", Value = ByteString.CopyFrom(new byte[Limits.RequestBytesMax]) };
-        object caller = _host.Submit(new WriteOperation(new Command { PutConfig = large }));
-        object other = _host.Submit(Put());
-        _host.Sent.Clear();
-        if (isRepeated)
-        {
-            _host.Disconnect();
-            _host.Connect();
-            _host.Sent.Clear();
-        }
-
-        _host.Receive(new ServerFrame { Failure = new Failure { Code = ErrorCode.RequestTooLarge, Message = "A frame is over it." } });
-        _host.Sent.Clear();
-        _host.PassTicking(TimeSpan.FromMilliseconds(100));
-        _host.Connect();
-
-        if (isRepeated)
-            Assert.IsType<CallResult.OutcomeUnknown>(_host.Completed[caller]);
-        else
-            Assert.Equal(ErrorCode.RequestTooLarge, Assert.IsType<CallResult.Rejected>(_host.Completed[caller]).Code);
-        Assert.Equal("k", Assert.Single(_host.Sent, frame => frame.Command?.PutConfig is not null).Command.PutConfig.Key);
-        Assert.Equal(isRepeated, _host.Sent.Any(frame => frame.Command?.CancelWait is not null));
-        Assert.False(_host.Completed.ContainsKey(other));
-        Assert.Empty(_host.Lost);
     }
 
     [Fact]

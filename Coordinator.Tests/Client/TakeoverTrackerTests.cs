@@ -179,15 +179,6 @@ public sealed class TakeoverTrackerTests
     }
 
     [Fact]
-    public void The_term_of_an_earlier_version_is_proven_after_its_keep_alives()
-    {
-        _host.PassTicking(ClientStateMachineHost.Validity / 8);
-        ConfirmKeepAlives(term: 0);
-
-        Assert.True(_host.IsProofRequested);
-    }
-
-    [Fact]
     public void Failed_proofs_are_repeated_with_a_growing_delay()
     {
         List<TimeSpan> delays = [];

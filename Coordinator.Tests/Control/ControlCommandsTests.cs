@@ -10,11 +10,7 @@ using Coordinator.Control;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.Integrations;
 using Coordinator.Tests.Server;
-using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Configuration;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 
 namespace Coordinator.Tests.Control;
@@ -253,7 +249,7 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         await group.Client.Configuration.PutAsync("k8s/url", "b2xk");
 
         string import = (await Program.AskAsync("config", "import", secret, later, "--prefix", "k8s/", "--dry-run")).Output;
-        string release = (await Program.AskAsync("config", "release", "k8s/", "--file", secret, "--dry-run", "--unchecked")).Output;
+        string release = (await Program.AskAsync("config", "rollout", "k8s/", "--file", secret, "--dry-run", "--unchecked")).Output;
 
         Assert.All([import, release], shown =>
         {
@@ -704,26 +700,6 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
         {
             await Program.RunHereAsync("access", "put", FileOf("none.json", """{ "enabled": false }""", Encoding.UTF8));
         }
-    }
-
-    [Fact]
-    public async Task All_prefixes_count_as_permitted_on_an_old_server_that_has_no_access_control()
-    {
-        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders();
-        builder.WebHost.UseUrls("http://127.0.0.1:0");
-        await using WebApplication silo = builder.Build();
-        silo.Run(context =>
-        {
-            context.Response.StatusCode = StatusCodes.Status404NotFound;
-            return context.Response.WriteAsync("""{"code":"UnknownPath","detail":"There is no such path."}""");
-        });
-        await silo.StartAsync();
-        using StopSignalHandler signals = new();
-        await using CoordinatorClient client = new(silo.Urls.Single());
-
-        Assert.Equal([""], await AccessCommands.GrantedPrefixesAsync(
-            CommandLineApplication.Build(signals).Parse(["why", "a", "--endpoint", silo.Urls.Single()]), client, CancellationToken.None));
     }
 
     [Theory]

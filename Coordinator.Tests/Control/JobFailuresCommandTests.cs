@@ -37,43 +37,38 @@ public sealed class JobFailuresCommandTests
         Assert.Equal((28, true), (job.UnresolvedFailures, jobs.Info("other")!.Pending.Rerun));
     }
 
-    [Theory]
-    [InlineData(FeatureLevels.JobCancellation, "run \"coordctl job cancel-waiting nightly\"", "dropped because the list was full: 10")]
-    [InlineData(FeatureLevels.JobCancellation - 1, "requires feature level 15", "retains only the latest 50")]
-    public async Task A_pause_a_stop_and_a_dismissal_list_the_runs_that_still_start(int level, string offer, string dropped)
+    [Fact]
+    public async Task A_pause_a_stop_and_a_dismissal_list_the_runs_that_still_start()
     {
         await using StateMachineGateway group = new(state: CoordinationState.Create(
-            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: level));
+            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: FeatureLevels.Known));
         group.UnixMs = Night.AddDays(1).ToUnixTimeMilliseconds();
         JobGroup jobs = new(group.Log);
         long session = jobs.Follow();
         for (int minute = 0; minute < 60; minute++)
             jobs.Fail(session, Night.AddMinutes(minute).ToUnixTimeMilliseconds() + 7);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
-        Assert.Contains(dropped, (await RunAsync(silo, "failures", "--rerun")).Error, StringComparison.Ordinal);
+        Assert.Contains("dropped because the list was full: 10", (await RunAsync(silo, "failures", "--rerun")).Error, StringComparison.Ordinal);
 
         foreach (string[] command in (string[][])[["pause", JobGroup.Job], ["stop", JobGroup.Job], ["failures", "--dismiss"]])
         {
             string notice = (await RunAsync(silo, command)).Error;
             Assert.Contains("50 waiting runs of nightly will still start", notice, StringComparison.Ordinal);
-            Assert.Contains(offer, notice, StringComparison.Ordinal);
+            Assert.Contains("run \"coordctl job cancel-waiting nightly\"", notice, StringComparison.Ordinal);
         }
 
         string one = (await RunAsync(silo, "cancel-waiting", JobGroup.Job, "--due", HumanTimeFormat.Format(Night.AddMinutes(30)))).Error;
         string rest = (await RunAsync(silo, "cancel-waiting", JobGroup.Job)).Error;
-        bool cancels = level >= FeatureLevels.JobCancellation;
-        Assert.Contains(cancels ? "canceled 1 waiting run of" : offer, one, StringComparison.Ordinal);
-        Assert.Contains(cancels ? "canceled 49 waiting runs of" : offer, rest, StringComparison.Ordinal);
-        Assert.Equal(cancels, jobs.Info()!.Pending is null);
+        Assert.Contains("canceled 1 waiting run of", one, StringComparison.Ordinal);
+        Assert.Contains("canceled 49 waiting runs of", rest, StringComparison.Ordinal);
+        Assert.Null(jobs.Info()!.Pending);
     }
 
-    [Theory]
-    [InlineData(FeatureLevels.JobCancellation)]
-    [InlineData(FeatureLevels.JobCancellation - 1)]
-    public async Task A_pause_reports_the_retry_that_it_drops_and_a_rerun_of_the_failure_still_starts(int level)
+    [Fact]
+    public async Task A_pause_reports_the_retry_that_it_drops_and_a_rerun_of_the_failure_still_starts()
     {
         await using StateMachineGateway group = new(state: CoordinationState.Create(
-            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: level));
+            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: FeatureLevels.Known));
         group.UnixMs = Night.AddHours(1).ToUnixTimeMilliseconds();
         JobGroup jobs = new(group.Log);
         long session = jobs.Follow(), due = Night.ToUnixTimeMilliseconds();
@@ -112,17 +107,6 @@ public sealed class JobFailuresCommandTests
         Assert.Contains("applied to 2 of 3 jobs", canceled.Error, StringComparison.Ordinal);
         Assert.Equal([false, false, true], waiting.Select(name => jobs.Info(name)!.Pending is not null));
         Assert.Equal(1, (await RunAsync(silo, "cancel-waiting", "billing", "--partitions")).Code);
-    }
-
-    [Fact]
-    public async Task Before_the_upgrade_is_confirmed_the_commands_name_the_required_level()
-    {
-        await using StateMachineGateway group = new(state: CoordinationState.Create(
-            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: FeatureLevels.JobFailures - 1));
-        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
-
-        Assert.Contains("requires feature level 14", (await RunAsync(silo, "failures")).Error, StringComparison.Ordinal);
-        Assert.Contains("requires feature level 14", (await RunAsync(silo, "stop", JobGroup.Job)).Error, StringComparison.Ordinal);
     }
 
     private static Task<CoordctlResult> RunAsync(HttpTestSilo silo, params string[] words) =>

@@ -21,7 +21,7 @@ public sealed class RolloutCommandsTests(InProcessGroupFixture group) : IClassFi
         await group.Client.Configuration.PutAsync("shell/Shop/Items", "5");
         await using ShopApplication canary = await ShopApplication.StartAsync("shell", group.Address, "canary", max: 10);
 
-        CoordctlResult rejected = await RunAsync("config", "release", "shell/", "--file", FileOf("11"));
+        CoordctlResult rejected = await RunAsync("config", "rollout", "shell/", "--file", FileOf("11"));
         Assert.Equal((1, ""), (rejected.Code, rejected.Output));
         Assert.Contains($"{canary.Name}: ShopOptions: At most 10 items.", rejected.Error, StringComparison.Ordinal);
 
@@ -29,12 +29,12 @@ public sealed class RolloutCommandsTests(InProcessGroupFixture group) : IClassFi
         Assert.StartsWith("1 setting was changed for instances with the label canary (rollout ", released.Output, StringComparison.Ordinal);
         Assert.EndsWith($"Checked by 1 instance ({canary.Name}).\n", released.Output, StringComparison.Ordinal);
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
-        Assert.Contains("for canary", (await RunAsync("config", "releases")).Output, StringComparison.Ordinal);
+        Assert.Contains("for canary", (await RunAsync("config", "rollouts")).Output, StringComparison.Ordinal);
 
         Assert.StartsWith("1 setting was changed for all instances", (await RunAsync("config", "publish", "shell/")).Output, StringComparison.Ordinal);
         Assert.Equal("6", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.Equal("Nothing was changed. The settings already have these values.\n",
-            (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
+            (await RunAsync("config", "rollout", "shell/", "--file", FileOf("6"))).Output);
         // After a leader change, the new leader learns about an application instance only from its next report.
         await UntilAsync(async () => (await RunAsync("config", "instances", "shell/")).Output.Contains("canary", StringComparison.Ordinal));
 
@@ -47,7 +47,7 @@ public sealed class RolloutCommandsTests(InProcessGroupFixture group) : IClassFi
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.StartsWith("Nothing was changed", (await RunAsync("config", "drop", "shell/")).Output, StringComparison.Ordinal);
 
-        CoordctlResult mistyped = await RunAsync("config", "release", "shell/", "--file", FileOf("7"), "--first", "canry");
+        CoordctlResult mistyped = await RunAsync("config", "rollout", "shell/", "--file", FileOf("7"), "--canary", "canry");
         Assert.Equal((0, ""), (mistyped.Code, released.Error));
         Assert.Contains("has the label canry, so the rollout has no effect until one starts. Labels in use: canary.", mistyped.Error, StringComparison.Ordinal);
         Assert.Equal(1, await Program.RunHereAsync("config", "drop", "none/"));

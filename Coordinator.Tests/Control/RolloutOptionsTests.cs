@@ -6,7 +6,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>Tests the options of "coordctl config release", and the commands that meet an active rollout.</summary>
+/// <summary>Tests the options of "coordctl config rollout", and the commands that meet an active rollout.</summary>
 public sealed class RolloutOptionsTests : IAsyncLifetime
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
@@ -29,7 +29,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
     [Fact]
     public async Task A_rollout_can_delete_settings_and_a_dry_run_only_shows_the_changes()
     {
-        string[] release = ["release", "app/", "--unchecked", "--delete", "--file", FileOf("""{"Shop":{"Items":6},"Mail":{"Host":"smtp"}}""")];
+        string[] release = ["rollout", "app/", "--unchecked", "--delete", "--file", FileOf("""{"Shop":{"Items":6},"Mail":{"Host":"smtp"}}""")];
         CoordctlResult shown = await RunAsync([.. release, "--dry-run"]);
         Assert.EndsWith("1 to write, 1 to delete, 1 unchanged\n", shown.Output, StringComparison.Ordinal);
         Assert.Equal("smtp 5 old", await ValuesAsync());
@@ -37,7 +37,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
 
         Assert.Equal(0, (await RunAsync(release)).Code);
         Assert.Equal("smtp 6", await ValuesAsync());
-        Assert.Equal(0, (await RunAsync("release", "app/", "--unchecked", "--unset", "mail", "--unset", "Missing")).Code);
+        Assert.Equal(0, (await RunAsync("rollout", "app/", "--unchecked", "--unset", "mail", "--unset", "Missing")).Code);
         Assert.Equal("6", await ValuesAsync());
         Assert.Equal(0, (await RunAsync("drop", "app/")).Code);
         Assert.Equal("smtp 6", await ValuesAsync());
@@ -50,7 +50,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
             .AddInMemoryCollection([new("Coordinator:Endpoints", _server.Address), new("Coordinator:ClientName", "tool")])
             .AddCoordinator("app/", options => options.StartTimeout = TimeSpan.FromMinutes(1)).Build());
 
-        CoordctlResult result = await RunAsync("release", "app/", "--unset", "Mail", "--dry-run", "--json");
+        CoordctlResult result = await RunAsync("rollout", "app/", "--unset", "Mail", "--dry-run", "--json");
 
         using JsonDocument json = JsonDocument.Parse(result.Output);
         Assert.Equal("app/Mail/Host", json.RootElement.GetProperty("deleted")[0].GetString());
@@ -65,7 +65,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
     {
         await Stored.PutAsync("app/Limits", """{"Daily":1}""", new PutOptions { ContentType = "application/json" });
 
-        CoordctlResult result = await RunAsync("release", "app/", "--unchecked", "--file", FileOf(file), option);
+        CoordctlResult result = await RunAsync("rollout", "app/", "--unchecked", "--file", FileOf(file), option);
 
         Assert.Equal(2, result.Code);
         Assert.Contains(cause, result.Error, StringComparison.Ordinal);
@@ -75,7 +75,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
     [Fact]
     public async Task The_wait_for_canaries_can_time_out()
     {
-        CoordctlResult result = await RunAsync("release", "app/", "--unchecked", "--unset", "Mail", "--first", "canary", "--wait-timeout", "200ms");
+        CoordctlResult result = await RunAsync("rollout", "app/", "--unchecked", "--unset", "Mail", "--canary", "canary", "--wait-timeout", "200ms");
 
         Assert.Equal(124, result.Code);
         Assert.Contains("The rollout is still active.", result.Error, StringComparison.Ordinal);
@@ -87,9 +87,9 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
     [InlineData("app/Shop/", """{"Items":5,"Name":"new"}""")]
     public async Task Releasing_the_old_values_during_a_rollout_does_not_report_success(string prefix, string file)
     {
-        await Stored.ReleaseAsync("app/", [new("Shop:Items", "13")], "canary", RolloutServer.Unchecked);
+        await Stored.RollOutAsync("app/", [new("Shop:Items", "13")], "canary", RolloutServer.Unchecked);
 
-        CoordctlResult result = await RunAsync("release", prefix, "--unchecked", "--file", FileOf(file));
+        CoordctlResult result = await RunAsync("rollout", prefix, "--unchecked", "--file", FileOf(file));
 
         Assert.Equal((1, ""), (result.Code, result.Output));
         Assert.Contains("coordctl config drop app/", result.Error, StringComparison.Ordinal);
@@ -99,7 +99,7 @@ public sealed class RolloutOptionsTests : IAsyncLifetime
     public async Task A_direct_write_warns_that_it_does_not_reach_the_canaries()
     {
         long before = (await Stored.SnapshotAsync("app/")).Revision;
-        await Stored.ReleaseAsync("app/", [new("Shop:Items", "13")], "canary", RolloutServer.Unchecked);
+        await Stored.RollOutAsync("app/", [new("Shop:Items", "13")], "canary", RolloutServer.Unchecked);
         string[][] writes =
         [
             ["import", FileOf("""{"Shop":{"Items":5}}"""), "--prefix", "app"], ["put", "app/Shop/Items", "6"], ["rm", "app/Shop/Items"],

@@ -66,7 +66,7 @@ public sealed class UndoCommandsTests : IAsyncLifetime
     [Fact]
     public async Task After_a_rollout_that_changed_nothing_only_a_drop_with_an_ID_reverts_the_earlier_rollout()
     {
-        Task<SettingsRelease> RollOutAsync() => Stored.ReleaseAsync("app/", [new("Items", "6")], options: RolloutServer.Unchecked);
+        Task<SettingsRelease> RollOutAsync() => Stored.RollOutAsync("app/", [new("Items", "6")], options: RolloutServer.Unchecked);
         SettingsRelease real = await RollOutAsync();
         await RollOutAsync();
 
@@ -89,7 +89,7 @@ public sealed class UndoCommandsTests : IAsyncLifetime
         Group.UnixMs = 1_000_000;
         await RunAsync(0, "config", "retention", "90d");
         await Stored.PutAsync("app/Color", "green");
-        await Stored.ReleaseAsync("app/", [new("Db", "mistake")], options: RolloutServer.Unchecked);
+        await Stored.RollOutAsync("app/", [new("Db", "mistake")], options: RolloutServer.Unchecked);
         string good = $"{(await Stored.SnapshotAsync("app/")).Revision}";
         await Stored.PutAsync("app/Db", "current");
         await Stored.DeleteAsync("app/Color");

@@ -1,7 +1,6 @@
 using System.Reflection;
 using System.Text.RegularExpressions;
 using Coordinator.Client;
-using Coordinator.Client.Settings;
 
 namespace Coordinator.Tests.Documentation;
 
@@ -14,7 +13,7 @@ public sealed partial class LocksGuideTests
 
         Assert.Equal(
             typeof(AcquireOptions).GetProperties(BindingFlags.Public | BindingFlags.Instance)
-                .Where(option => !OptionsBinder.IsHidden(option)).Select(option => option.Name).Order(),
+                .Select(option => option.Name).Order(),
             Row().Matches(section).Select(row => row.Groups[1].Value).Order());
     }
 

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Reflection;
 using System.Text.RegularExpressions;
 using Coordinator.Client;
-using Coordinator.Client.Settings;
 using Coordinator.Control;
 using Coordinator.Installation;
 using Coordinator.Server.Telemetry;
@@ -54,7 +53,7 @@ public sealed partial class ReferenceTablesTests
         string[][] rows =
         [
             .. typeof(CoordinatorClientOptions).GetProperties(BindingFlags.Public | BindingFlags.Instance)
-                .Where(option => !OptionsBinder.IsHidden(option)).OrderBy(option => option.Name)
+                .OrderBy(option => option.Name)
                 .Select(option => new[] { $"`{option.Name}`", DefaultOf(option.Name, option.GetValue(defaults)) }),
         ];
 

@@ -100,7 +100,7 @@ public sealed class OrleansRolloutTests(PostgresServer server) : SiloScenario(se
     private async Task<SettingsRelease> ReleaseToCanariesAsync(CoordinatorConfiguration releaser, string items)
     {
         await UntilListedAsync(withRelease: 0);
-        return await releaser.ReleaseAsync(Prefix, [new("Shop:Items", items)], "canary", new ReleaseOptions { CheckTimeout = WaitTimeout });
+        return await releaser.RollOutAsync(Prefix, [new("Shop:Items", items)], "canary", new ReleaseOptions { CheckTimeout = WaitTimeout });
     }
 
     private async Task UntilListedAsync(int withRelease)

@@ -110,7 +110,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
             foreach (string[] form in forms)
             {
                 old = name.StartsWith("config ", StringComparison.Ordinal) ? await app.PlantAsync() : old;
-                if (name is "config rollout" or "config release")
+                if (name is "config rollout")
                     await app.Stored.DeleteAsync("~releases/app/~release");
                 string[] words = [.. name.Split(' '), "--timeout", "1m", .. form, .. await ArgumentsOfAsync(app, name, command, old)];
                 Search(name, needsProcess ? await RunOnPseudoterminalAsync(app, words) : await RunAsync(app, isTerminal: true, words));
@@ -302,7 +302,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
         return name switch
         {
             "config watch" => ["app/", "--from", $"{old}"],
-            "config rollout" or "config release" => ["app/", "--file", settings, "--unchecked"],
+            "config rollout" => ["app/", "--file", settings, "--unchecked"],
             "job run" => ["job", "--schedule", "@daily", "--now", "--", "true"],
             "end-hold-back" => ["--former-holders-stopped"],
             "complete" => ["21", "config get app/vault/"],

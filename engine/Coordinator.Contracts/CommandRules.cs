@@ -10,8 +10,7 @@ public static partial class CommandRules
 
     /// <summary>The placeholder value that an acquire request must carry if it specifies a minimum hold time.</summary>
     /// <remarks>
-    /// Older servers do not support minimum hold times, but they reject any lock request that has a value. Without the
-    /// placeholder, those servers would ignore the minimum hold time and grant the lock to another session too early.
+    /// The placeholder is part of the stored log entries and of the protocol, so validation requires it.
     /// </remarks>
     public const string HeldAtLeastValue = "at least";
 

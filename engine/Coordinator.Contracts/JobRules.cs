@@ -5,8 +5,7 @@ public static class JobRules
 {
     /// <summary>The placeholder value that an acquire request must carry if it starts a job run.</summary>
     /// <remarks>
-    /// Older servers do not support jobs, but they reject any lock request that has a value. Without the placeholder,
-    /// those servers would grant an ordinary lock to each request in turn, and the same run would start several times.
+    /// The placeholder is part of the stored log entries and of the protocol, so validation requires it.
     /// </remarks>
     public const string RunValue = "run";
 
@@ -121,7 +120,7 @@ public static class JobRules
                 return Invalid("The ranges of skipped runs must be in ascending order and must not overlap.");
             if (range.Count < 1 || range.Count - 1 > range.LastDueUnixMs - range.FirstDueUnixMs)
                 return Invalid($"{range.Count} is not a possible number of skipped runs for its range.");
-            // Only the group records a cancellation, and earlier versions reject that reason.
+            // Only the group records a cancellation.
             if (!Enum.IsDefined(range.Reason) || range.Reason == SkipReason.Canceled)
                 return Invalid("The reason for skipping runs is not supported by this version.");
             previousMs = range.LastDueUnixMs;

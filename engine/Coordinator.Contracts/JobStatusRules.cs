@@ -2,7 +2,7 @@ namespace Coordinator.Contracts;
 
 /// <summary>
 /// Decides whether a waiting run can start and whether a job has failed. The replica, the HTTP API, the application
-/// instances and coordctl share these decisions. They use only data that servers of earlier versions also report.
+/// instances and coordctl share these decisions.
 /// </summary>
 internal static class JobStatusRules
 {

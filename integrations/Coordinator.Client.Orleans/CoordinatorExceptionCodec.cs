@@ -15,8 +15,7 @@ namespace Coordinator.Client.Orleans;
 
 /// <summary>Sends one of Coordinator's exceptions between Orleans processes, with its properties.</summary>
 /// <remarks>
-/// Fields 0 to 5 have the format of <see cref="ExceptionCodec"/>, which an application with an earlier version might
-/// have enabled for these types. Field 6 holds the properties.
+/// Fields 0 to 5 have the format of <see cref="ExceptionCodec"/>. Field 6 holds the properties.
 /// </remarks>
 internal sealed class CoordinatorExceptionCodec<T>(ICodecProvider codecs, TypeConverter types) : IFieldCodec<T>
     where T : Exception

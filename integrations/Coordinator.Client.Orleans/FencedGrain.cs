@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Orleans;
 using Orleans.Core;
 using Orleans.Placement;
@@ -53,11 +52,7 @@ public abstract class FencedGrain : Grain, IGrainBase
     /// wait times out, the new activation fails, and so do its pending calls. Orleans allows 30 seconds for an
     /// activation.
     /// </remarks>
-    protected virtual TimeSpan FenceTimeout => FencePatience;
-
-    /// <summary>The earlier name of <see cref="FenceTimeout"/>. An override of either property takes effect.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    protected virtual TimeSpan FencePatience => TimeSpan.FromSeconds(20);
+    protected virtual TimeSpan FenceTimeout => TimeSpan.FromSeconds(20);
 
     /// <summary>
     /// Stores a value together with the activation's fencing token. If the write fails, the grain deactivates.

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Orleans;
 using Orleans.Placement;
 
@@ -30,11 +29,7 @@ public abstract class FencedGrain<T> : Grain<FencedState<T>>, IGrainBase
     protected virtual string FenceName => GrainLockName.Of(this.GetGrainId());
 
     /// <inheritdoc cref="FencedGrain.FenceTimeout"/>
-    protected virtual TimeSpan FenceTimeout => FencePatience;
-
-    /// <summary>The earlier name of <see cref="FenceTimeout"/>. An override of either property takes effect.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    protected virtual TimeSpan FencePatience => TimeSpan.FromSeconds(20);
+    protected virtual TimeSpan FenceTimeout => TimeSpan.FromSeconds(20);
 
     /// <summary>
     /// Stores a value together with the activation's fencing token. If the write fails, the grain deactivates.

@@ -33,7 +33,7 @@ internal static class GrainLockLabel
 
     public static bool NamesService(string label) => ServiceIn(label) is not null;
 
-    /// <summary>Returns null for the label of an earlier version, or of a holder that is not a grain.</summary>
+    /// <summary>Returns null for the label of a holder that is not a grain.</summary>
     private static string? ServiceIn(string label)
     {
         int end = label.IndexOf(Separator, StringComparison.Ordinal);

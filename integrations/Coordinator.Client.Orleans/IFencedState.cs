@@ -5,7 +5,7 @@ internal interface IFencedState
 {
     /// <summary>
     /// The JSON property that distinguishes a fenced default value from an unfenced value with a property named Token.
-    /// Earlier versions ignore the property. It is one word, so that naming policies change only its case.
+    /// The name is one word, so that naming policies change only its case.
     /// </summary>
     const string JsonMarker = "fencedstate";
 

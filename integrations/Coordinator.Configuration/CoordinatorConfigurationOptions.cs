@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Client;
 using Coordinator.Contracts;
 using Microsoft.Extensions.Logging;
@@ -53,10 +52,6 @@ public sealed class CoordinatorConfigurationOptions
 
     /// <summary>The startup timeout that applies when <see cref="CacheFile"/> contains valid cached settings.</summary>
     internal TimeSpan StartTimeoutWithCopy => _startTimeout ?? TimeSpan.FromSeconds(3);
-
-    /// <summary>The earlier name of <see cref="CacheFile"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public string? CopyFile { get => CacheFile; set => CacheFile = value; }
 
     /// <summary>
     /// Gets or sets the path of a file that caches the latest settings, so that the application can start while

@@ -7,12 +7,13 @@ using Coordinator.Server.Instances;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 
 namespace Coordinator.InApplication;
 
 /// <summary>
 /// Binds the <c>Coordinator</c> configuration section of an application that hosts Coordinator. Invariant: an unknown
-/// key or invalid value causes only a warning, because earlier versions ignored most of the section.
+/// key or invalid value causes only a warning, but the old name of a renamed option is an error.
 /// </summary>
 internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
 {
@@ -20,20 +21,21 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
 
     public SettingReader Reader { get; } = new(configuration.GetSection(Name));
 
+    /// <exception cref="OptionsValidationException">The section uses the old name of a renamed option.</exception>
     public void BindClient(CoordinatorClientOptions options)
     {
+        if (RenamedOptions.FindProblems(configuration.GetSection(Name)) is { Count: > 0 } problems)
+            throw new OptionsValidationException(Options.DefaultName, typeof(CoordinatorClientOptions), problems);
+
         Bind(nameof(options.SessionTtl), options.SessionTtl, Reader.Duration, value => options.SessionTtl = value);
         Bind(nameof(options.RequestTimeout), options.RequestTimeout, Reader.Duration, value => options.RequestTimeout = value);
         Bind(nameof(options.DriftMargin), options.DriftMargin, Reader.Duration, value => options.DriftMargin = value);
         Bind(nameof(options.DriftMarginRatio), options.DriftMarginRatio, Reader.Ratio, value => options.DriftMarginRatio = value);
         Bind(nameof(options.ExpiresSessionsOnExit), options.ExpiresSessionsOnExit, Reader.Flag, value => options.ExpiresSessionsOnExit = value);
-        Bind(Reader.Hide(nameof(options.RefusesDeadlocks)), options.RejectDeadlocks, Reader.Flag, value => options.RejectDeadlocks = value);
         Bind(nameof(options.RejectDeadlocks), options.RejectDeadlocks, Reader.Flag, value => options.RejectDeadlocks = value);
         Bind(nameof(options.ClientName), options.ClientName, Reader.Text, value => options.ClientName = value);
         Bind(nameof(options.Labels), options.Labels, (key, _) => Reader.OptionalText(key), value => options.Labels = value);
-        int limit = options.MaxOpenRequests;
-        options.MaxOpenRequests = Reader.Number(Reader.Hide(nameof(options.OpenRequestsMax)), limit, 1, limit);
-        options.MaxOpenRequests = Reader.Number(nameof(options.MaxOpenRequests), options.MaxOpenRequests, 1, limit);
+        options.MaxOpenRequests = Reader.Number(nameof(options.MaxOpenRequests), options.MaxOpenRequests, 1, options.MaxOpenRequests);
 
         void Bind<T>(string key, T before, Func<string, T, T> read, Action<T> assign)
         {

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Testing.Clients;
@@ -89,10 +88,6 @@ public sealed partial class TestCluster
     /// <returns>The time provider.</returns>
     public TimeProvider TimeOf(CoordinatorClient client) => TimeOf(client, TimeSpan.Zero);
 
-    /// <summary>The earlier name of <see cref="Disconnect"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void CutOff(CoordinatorClient client) => Disconnect(client);
-
     /// <summary>
     /// Disconnects a client from all servers until <see cref="Reconnect"/> is called. The client continues to run.
     /// </summary>
@@ -107,10 +102,6 @@ public sealed partial class TestCluster
         platform.SetDisconnected(false);
         platform.WaitUntilIdle();
     }
-
-    /// <summary>The earlier name of <see cref="DropResponses"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void LoseAnswers(int count = 1) => DropResponses(count);
 
     /// <summary>
     /// Drops the responses to the next commands of any client. Each command is executed, and the connection is then

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Coordinator.Testing;
 
 /// <summary>Options for a <see cref="TestCluster"/>.</summary>
@@ -12,10 +10,6 @@ public sealed class TestClusterOptions
     /// <summary>Gets the initial simulated time. The default is midnight UTC on January 1, 2000.</summary>
     public DateTimeOffset StartTime { get; init; } = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
-    /// <summary>The earlier name of <see cref="MaxAutoAdvance"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan MovesByItselfFor { get => MaxAutoAdvance; init => MaxAutoAdvance = value; }
-
     /// <summary>
     /// Gets how much simulated time can pass in total without the test advancing it. The default is zero.
     /// </summary>
@@ -24,10 +18,6 @@ public sealed class TestClusterOptions
     /// <see cref="TestCluster.AdvanceAsync"/>. After this amount has elapsed, only the test advances time.
     /// </remarks>
     public TimeSpan MaxAutoAdvance { get; init; }
-
-    /// <summary>The earlier name of <see cref="InactivityTimeout"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan StandstillTimeout { get => InactivityTimeout; init => InactivityTimeout = value; }
 
     /// <summary>
     /// Gets the inactivity timeout, measured in real time. Pending client calls fail if the test is inactive and

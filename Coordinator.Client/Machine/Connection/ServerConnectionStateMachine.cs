@@ -212,12 +212,12 @@ internal sealed class ServerConnectionStateMachine(
         _unresponsiveSince = clock.Monotonic;
         Send(new ClientFrame
         {
-            Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion, ClientName = options.ClientName },
+            Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion, ClientName = options.ClientName, Release = ReleaseNumber.Current },
         });
     }
 
     /// <summary>Marks the connection as ready for requests after the server has sent a valid Welcome frame.</summary>
-    public void Begin(string siloId, string outage)
+    public void Begin(string siloId, string outage, string release)
     {
         _outage = outage;
         // A server without a quorum may respond only after the request has timed out, so record the cause now.
@@ -232,7 +232,7 @@ internal sealed class ServerConnectionStateMachine(
         _permanentFailures = 0;
         _rejections = 0;
         _expected = 0;
-        effects.Log(new ClientDiagnosticEvent.Connected(options.NameOf(Endpoint), siloId));
+        effects.Log(new ClientDiagnosticEvent.Connected(options.NameOf(Endpoint), siloId, ReleaseNumber.Describe(release)));
     }
 
     public void Send(ClientFrame frame) => effects.Add(new ClientEffect.Send(_number, frame));

@@ -33,9 +33,6 @@ internal sealed class PendingOperations(
 
     public int Count => _open.Count;
 
-    /// <summary>The number of acquire requests in flight that have a wait time.</summary>
-    public int WaitsOnWire { get; private set; }
-
     public Dictionary<long, ClientOperation>.ValueCollection All => _open.Values;
 
     public UnsentCommandQueue Unsent { get; } = new();
@@ -162,7 +159,7 @@ internal sealed class PendingOperations(
             Renew(stream);
 
         Unconfirmed.Prepare(operation);
-        SetOnWire(operation, true);
+        operation.IsOnWire = true;
         operation.Sends++;
         operation.FirstSent ??= clock.Now;
         operation.LastSent = clock.Now;
@@ -205,7 +202,7 @@ internal sealed class PendingOperations(
     public void OnDisconnected()
     {
         foreach (ClientOperation operation in _open.Values)
-            SetOnWire(operation, false);
+            operation.IsOnWire = false;
     }
 
     /// <summary>Resends all open operations on a new connection.</summary>
@@ -309,7 +306,7 @@ internal sealed class PendingOperations(
     }
 
     /// <summary>Notifies the server that the response to an operation is no longer needed.</summary>
-    public void Abandon(ClientOperation operation)
+    private void Abandon(ClientOperation operation)
     {
         ClientFrame frame = NewFrame(operation.Id);
         frame.Abandon = new Abandon();
@@ -321,7 +318,7 @@ internal sealed class PendingOperations(
     /// </summary>
     public void OffWire(ClientOperation operation)
     {
-        SetOnWire(operation, false);
+        operation.IsOnWire = false;
         if (operation.ExpectsPromptResponse)
             link.CancelExpectedResponse();
     }
@@ -371,16 +368,6 @@ internal sealed class PendingOperations(
 
         release.IsActive = isActive;
         _activeReleases += isActive ? 1 : -1;
-    }
-
-    private void SetOnWire(ClientOperation operation, bool isOnWire)
-    {
-        if (operation.IsOnWire == isOnWire)
-            return;
-
-        operation.IsOnWire = isOnWire;
-        if (operation is AcquireOperation { IsTry: false })
-            WaitsOnWire += isOnWire ? 1 : -1;
     }
 
     private void CreateFrame(QueryOperation query)

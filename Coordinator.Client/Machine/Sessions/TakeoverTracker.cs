@@ -62,9 +62,6 @@ internal sealed class TakeoverTracker(ClientStateMachineOptions options, ClientS
     /// <summary>Records the term in a response. A new term needs a new baseline before the next takeover.</summary>
     public void OnResponse(ServerFrame frame)
     {
-        // An earlier version confirms a keep-alive without its term, which can have changed.
-        _needsBaseline |= frame.KeepAlive is { Error: ErrorCode.Ok, Term: 0 };
-
         Position? position = frame.Command?.Position ?? frame.Query?.Position ?? frame.WatchPage?.Position;
         long term = frame.KeepAlive?.Term ?? position?.Term ?? 0;
         if (term == 0 || term == _reportedTerm)

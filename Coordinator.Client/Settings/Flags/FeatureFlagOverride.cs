@@ -9,8 +9,8 @@ namespace Coordinator.Client.Settings.Flags;
 /// <summary>A stored decision to turn a feature flag on or off, separate from the flag's definition.</summary>
 /// <remarks>
 /// The configuration provider applies the key PREFIX~flags/ID to the definition that it finds in its own and earlier
-/// sources. Earlier versions of the provider do not know that key. To turn a flag off for them too, a fallback key
-/// defines the flag as disabled. Both keys have a content type of their own. Imports and exports therefore skip them,
+/// sources. An override that an earlier release stored can have a fallback key, which defines the flag as disabled and
+/// is deleted by the next switch. Both keys have a content type of their own. Imports and exports therefore skip them,
 /// and no key that was stored before can become an override.
 /// </remarks>
 /// <param name="Section">The section that contains the application's flags. It is usually empty.</param>
@@ -42,24 +42,6 @@ internal sealed record FeatureFlagOverride(string Key, string Section, string Id
     /// <summary>Returns the step that stores an override.</summary>
     public static Step Put(string prefix, string id, bool isOn) =>
         Step.Put(SettingPath.ToKey(prefix, $"{Folder}:{FeatureFlagList.NameFor(id)}"), ValueOf(id, isOn), ContentType);
-
-    /// <summary>Returns the step that turns a flag off for earlier providers, or null if no key can do that.</summary>
-    /// <param name="isInList">Whether the application defines the flag in feature_management.</param>
-    public static Step? PutFallback(FeatureFlagInventory flags, string id, bool isInList)
-    {
-        // This name is sorted after the name of the definition, and the last definition wins.
-        if (isInList)
-            return Step.Put($"{flags.KeyFor(id)}~off", ValueOf(id, isOn: false), ContentType);
-        if (!SettingPath.IsPart(id))
-            return null;
-
-        // If a key has two spellings, the later write wins. The stored definition therefore stays unchanged.
-        HashSet<string> taken = [.. flags.Entries.Where(entry => !IsStoredIn(entry)).Select(entry => entry.Key)];
-        taken.Add(SettingPath.ToKey(flags.Prefix, SettingPath.Join(FeatureFlagList.EarlierSection, id)));
-        string? key = SettingPath.Separators.Select(separator => flags.Prefix + FeatureFlagList.EarlierSection + separator + id)
-            .FirstOrDefault(spelling => !taken.Contains(spelling));
-        return key is null ? null : Step.Put(key, "false", ContentType);
-    }
 
     private static string ValueOf(string id, bool isOn)
     {

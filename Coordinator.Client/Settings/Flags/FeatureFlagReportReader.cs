@@ -23,17 +23,10 @@ internal sealed class FeatureFlagReportReader(IRolloutStore store, TimeProvider 
         try
         {
             FindInstances find = new() { Prefix = prefix, FlagStates = true, FlagIds = { ids }, NamesMax = ReleaseInstances.MaxNames };
-            InstanceReports found = await store.FindInstancesAsync(find, cancellationToken).ConfigureAwait(false);
-            // A leader of an earlier version also returns the instances of overlapping prefixes.
-            return new InstanceReports
-            {
-                GatheredMs = found.GatheredMs,
-                Summaries = { found.Summaries.Where(same => same.Prefix == prefix) },
-                Missing = { found.Missing.Where(same => same.Prefix == prefix) },
-            };
+            return await store.FindInstancesAsync(find, cancellationToken).ConfigureAwait(false);
         }
-        // No instance runs, the cluster is too old to list instances, or no source can have this prefix.
-        catch (CoordinatorException e) when (e.Code is ErrorCode.ReleaseNotChecked or ErrorCode.MemberNotUpgraded or ErrorCode.SpansGroups)
+        // No instance runs, or no source can have this prefix.
+        catch (CoordinatorException e) when (e.Code is ErrorCode.ReleaseNotChecked or ErrorCode.SpansGroups)
         {
             return none;
         }

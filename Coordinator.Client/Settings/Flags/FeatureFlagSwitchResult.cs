@@ -41,7 +41,7 @@ internal sealed record FeatureFlagSwitchResult(
         if (unknown.Count > 0)
         {
             return $"The result is unverified for {ReleaseInstances.Of(unknown)}. "
-                + "Such an instance is unresponsive, runs an earlier version, or has no .NET host.";
+                + "Such an instance is unresponsive or has no .NET host.";
         }
         return hasReports ? null : $"The result is unverified, because no instance that uses \"{prefix}\" reported the flag.";
     }

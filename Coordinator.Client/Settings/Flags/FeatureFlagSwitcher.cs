@@ -58,7 +58,7 @@ internal sealed class FeatureFlagSwitcher(IRolloutStore store, TimeProvider time
             if (keys.Length == 0)
                 return 0;
 
-            // The conditions keep concurrent switches from leaving the fallback of one next to the override of another.
+            // The conditions keep a switch from overwriting a concurrent one that it has not seen.
             Check[] checks =
                 [.. keys.Select(key => Check.ModifyRevision(key).Is(flags.Entries.FirstOrDefault(entry => entry.Key == key)?.ModifyRevision ?? 0))];
             Step[] steps = [.. keys.Except(puts.Select(KeyOf)).Select(key => Step.Delete(key)), .. puts];
@@ -68,15 +68,8 @@ internal sealed class FeatureFlagSwitcher(IRolloutStore store, TimeProvider time
         throw new ConditionFailedException($"The feature flag {id} was not switched, because other clients keep switching it. Try again.");
     }
 
-    private static Step[] PutsFor(FeatureFlagInventory flags, string id, bool? isOn)
-    {
-        if (isOn is not { } state)
-            return [];
-
-        Step put = FeatureFlagOverride.Put(flags.Prefix, id, state);
-        Step? fallback = state ? null : FeatureFlagOverride.PutFallback(flags, id, isInList: flags.Defines(id) is true);
-        return fallback is null ? [put] : [put, fallback];
-    }
+    private static Step[] PutsFor(FeatureFlagInventory flags, string id, bool? isOn) =>
+        isOn is { } state ? [FeatureFlagOverride.Put(flags.Prefix, id, state)] : [];
 
     /// <summary>Removes the override that was written at a revision, unless it has been switched again.</summary>
     private Task<long?> RemoveUnchangedAsync(string prefix, string id, long revision, CancellationToken cancellationToken)

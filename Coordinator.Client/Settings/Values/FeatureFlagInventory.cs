@@ -20,7 +20,7 @@ internal sealed class FeatureFlagInventory
     private readonly InstanceReports _listed;
     private readonly IReadOnlyList<FeatureFlagOverride> _overrides;
 
-    /// <param name="listed">The IDs in feature_management, which instances of earlier versions also report.</param>
+    /// <param name="listed">The IDs in feature_management that the instances report.</param>
     private FeatureFlagInventory(string prefix, IReadOnlyList<ConfigEntry> entries, InstanceReports listed, InstanceReports reports)
     {
         (Prefix, Entries, _listed, Reports) = (prefix, entries, listed, reports);
@@ -104,8 +104,8 @@ internal sealed class FeatureFlagInventory
         {
             return await store.FindInstancesAsync(new() { Prefix = prefix, FeatureFlags = true }, cancellationToken).ConfigureAwait(false);
         }
-        // No instance runs, or the cluster is too old to list instances.
-        catch (CoordinatorException e) when (e.Code is ErrorCode.ReleaseNotChecked or ErrorCode.MemberNotUpgraded)
+        // No instance runs.
+        catch (CoordinatorException e) when (e.Code is ErrorCode.ReleaseNotChecked)
         {
             return new InstanceReports();
         }

@@ -13,7 +13,7 @@ public sealed class CanaryExitTests(InProcessGroupFixture group) : IClassFixture
     [InlineData("success", null)]
     public async Task The_exit_code_after_an_orderly_shutdown_decides_whether_the_rollout_is_dropped(string end, string? reason)
     {
-        await group.Client.Configuration.ReleaseAsync($"{end}/", [new("End", end)], "canary", new ReleaseOptions { SkipValidation = true });
+        await group.Client.Configuration.RollOutAsync($"{end}/", [new("End", end)], "canary", new ReleaseOptions { SkipValidation = true });
 
         using (UserProcess canary = UserProcess.Start("canary", $"{group.Address}\n{end}/"))
             await canary.FollowAsync(_ => { }).WaitAsync(InProcessGroupFixture.WaitTimeout);

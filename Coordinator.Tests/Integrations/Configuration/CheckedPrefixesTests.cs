@@ -63,7 +63,7 @@ public sealed class CheckedPrefixesTests(InProcessGroupFixture group) : IClassFi
         Assert.Single((await stored.PutAsync(Items, "9")).Check!.Checked);
         Assert.Null((await stored.PutAsync("app/web/views/~partitions/plan", new byte[] { 0xFF, 0x00, 0xFF })).Check?.Checked.SingleOrDefault());
         // The steps of a rollout are not validated again.
-        await stored.ReleaseAsync("app/", [new("web:Shop:Items", "11")], options: new ReleaseOptions { SkipValidation = true });
+        await stored.RollOutAsync("app/", [new("web:Shop:Items", "11")], options: new ReleaseOptions { SkipValidation = true });
         await application.StopAsync();
     }
 

@@ -317,20 +317,22 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
         Assert.Single((await Stored.SnapshotAsync(_app.Prod)).Entries);
     }
 
-    /// <summary>An earlier provider reads the keys of an override as ordinary JSON values.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_flag_is_off_for_a_provider_that_does_not_know_overrides(bool isInList)
+    public async Task A_switch_deletes_the_fallback_key_that_an_earlier_release_stored(bool isInList)
     {
         await _app.StartAsync(isInList ? ListOf(Search(25)) : Conditional);
         await _app.RunAsync("flag", "off", "Search", "--prefix", _app.Prod);
+        ConfigEntry off = Assert.Single((await Stored.SnapshotAsync(_app.Prod)).Entries);
+        (string key, byte[] value) = isInList
+            ? ("feature_management/feature_flags/Search~off", off.Value.ToArray())
+            : ("FeatureManagement:Search", "false"u8.ToArray());
+        await Stored.PutAsync(_app.Prod + key, value, new() { ContentType = off.ContentType });
 
-        foreach (ConfigEntry entry in (await Stored.SnapshotAsync(_app.Prod)).Entries)
-            await Stored.PutAsync(entry.Key, entry.Value.ToArray(), new() { ContentType = "application/json" });
+        await _app.RunAsync("flag", "reset", "Search", "--prefix", _app.Prod);
 
-        using var earlier = (ConfigurationRoot)await Task.Run(() => _app.AddSources(new ConfigurationBuilder()).Build());
-        Assert.Equal(0, (await EvaluateAsync(earlier, "Search")).Count);
+        Assert.Empty((await Stored.SnapshotAsync(_app.Prod)).Entries);
     }
 
     [Fact]

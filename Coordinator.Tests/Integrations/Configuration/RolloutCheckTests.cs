@@ -113,7 +113,7 @@ public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixtu
         using var bare = (IDisposable)await Task.Run(() => Configure(new ConfigurationBuilder(), "mixed", "bare").Build());
         await UntilListedAsync("mixed", 3);
 
-        ReleaseCheck check = (await Stored.ReleaseAsync("mixed/", [new("Shop:Items", "6")])).Check!;
+        ReleaseCheck check = (await Stored.RollOutAsync("mixed/", [new("Shop:Items", "6")])).Check!;
 
         Assert.Equal(["web"], Assert.Single(check.Checked).Names);
         Assert.Equal(["bare", "classic"], check.NotChecked.Select(same => Assert.Single(same.Names)).Order());
@@ -124,7 +124,7 @@ public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixtu
     [Fact]
     public async Task Publishing_asks_the_instances_that_started_after_the_rollout()
     {
-        SettingsRelease rollout = await Stored.ReleaseAsync("since/", [new("Shop:Items", "20")], "canary", Unchecked);
+        SettingsRelease rollout = await Stored.RollOutAsync("since/", [new("Shop:Items", "20")], "canary", Unchecked);
         await using ShopApplication later = await ShopApplication.StartAsync("since", group.Address, max: 10);
         await UntilListedAsync("since", 1);
 
@@ -142,7 +142,7 @@ public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixtu
         IHost canary = await BuildAsync("worker", services => services.AddHostedService<FailingWorker>(), "canary");
         Task running = canary.RunAsync();
 
-        SettingsRelease rollout = await Stored.ReleaseAsync("worker/", [new("Fatal", "hunter2")], "canary", Unchecked);
+        SettingsRelease rollout = await Stored.RollOutAsync("worker/", [new("Fatal", "hunter2")], "canary", Unchecked);
         await running.WaitAsync(WaitTimeout);
 
         CoordinatorException dropped = await Assert.ThrowsAsync<CoordinatorException>(() => rollout.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
@@ -175,7 +175,7 @@ public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixtu
         using IHost canary = await BuildAsync("sick", services => services.AddHealthChecks().AddCheck("mail", () => HealthCheckResult.Unhealthy()), "canary");
         await canary.StartAsync();
 
-        await Stored.ReleaseAsync("sick/", [new("Shop:Items", "6")], "canary");
+        await Stored.RollOutAsync("sick/", [new("Shop:Items", "6")], "canary");
 
         Assert.Equal(["mail"], StoredRollout.Read((await Stored.GetAsync("~releases/sick/~release"))!)!.Unhealthy);
     }
@@ -222,7 +222,7 @@ public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixtu
     }
 
     private async Task<string> RejectionAsync(string prefix, Setting change, params Setting[] more) =>
-        Assert.Single((await Assert.ThrowsAsync<ReleaseRefusedException>(() => Stored.ReleaseAsync($"{prefix}/", [change, .. more]))).Refusals).Problem;
+        Assert.Single((await Assert.ThrowsAsync<ReleaseRefusedException>(() => Stored.RollOutAsync($"{prefix}/", [change, .. more]))).Refusals).Problem;
 
     private sealed class MailOptions
     {

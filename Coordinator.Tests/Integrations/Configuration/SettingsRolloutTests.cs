@@ -42,7 +42,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         try
         {
             ReleaseRefusedException rejected = await Assert.ThrowsAsync<ReleaseRefusedException>(
-                () => Stored.ReleaseAsync($"{prefix}/", [new("Shop:Items", "50"), new("Shop:Name", "new")]));
+                () => Stored.RollOutAsync($"{prefix}/", [new("Shop:Items", "50"), new("Shop:Name", "new")]));
 
             ReleaseRefusal rejection = Assert.Single(rejected.Refusals);
             Assert.Equal("ShopOptions: At most 10 items.", rejection.Problem);
@@ -50,7 +50,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
             Assert.Null(await Stored.GetAsync($"{prefix}/Shop/Name"));
             Assert.All(applications, application => Assert.Equal((5, 0), (application.Shop.Items, application.Changes)));
 
-            SettingsRelease rollout = await Stored.ReleaseAsync($"{prefix}/", [new("Shop:Items", "9"), new("Shop:Name", "new")]);
+            SettingsRelease rollout = await Stored.RollOutAsync($"{prefix}/", [new("Shop:Items", "9"), new("Shop:Name", "new")]);
             await rollout.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
             await UntilAsync(() => Array.TrueForAll(applications, application => application.Shop is { Items: 9, Name: "new" }));
             SettingsInstances all = Assert.Single(await Stored.FindInstancesAsync(prefix));
@@ -70,10 +70,10 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await using ShopApplication canary = await StartAsync("first", "canary"), other = await StartAsync("first");
 
         SettingsRelease rollout =
-            await Stored.ReleaseAsync("first/", [new("Shop:Items", "6"), new("Shop:Name", "new"), new("Shop:City", "Bern")], first: "canary");
+            await Stored.RollOutAsync("first/", [new("Shop:Items", "6"), new("Shop:Name", "new"), new("Shop:City", "Bern")], canary: "canary");
         await UntilAsync(() => canary.Shop is { Items: 6, Name: "new" });
         Assert.Equal((5, "old", 5), (other.Shop.Items, other.Shop.Name, int.Parse((await Stored.GetAsync("first/Shop/Items"))!.GetString(), null)));
-        await Assert.ThrowsAsync<CoordinatorException>(() => Stored.ReleaseAsync("first/Shop/", [new("Items", "7")]));
+        await Assert.ThrowsAsync<CoordinatorException>(() => Stored.RollOutAsync("first/Shop/", [new("Items", "7")]));
         // An instance that starts later with the label gets the same rollout.
         await using (ShopApplication later = await StartAsync("first", "eu, canary"))
         {
@@ -115,14 +115,14 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         using IHost canary = builder.Build();
         try
         {
-            SettingsRelease first = await Stored.ReleaseAsync("late/", [new("Shop:Items", "6"), new("Shop:Name", "first")], "canary", atOnce);
+            SettingsRelease first = await Stored.RollOutAsync("late/", [new("Shop:Items", "6"), new("Shop:Name", "first")], "canary", atOnce);
             await UntilAsync(() => settings["Shop:Name"] == "first");
             // While the canary validates this rollout, it processes no other rollout updates.
-            await Stored.ReleaseAsync("late/Shop/", [new("City", "Slow")], "canary", atOnce);
+            await Stored.RollOutAsync("late/Shop/", [new("City", "Slow")], "canary", atOnce);
             await validating.Task.WaitAsync(WaitTimeout);
 
             await first.DropAsync();
-            await Stored.ReleaseAsync("late/", [new("Shop:Items", "7"), new("Next", "there")], options: atOnce);
+            await Stored.RollOutAsync("late/", [new("Shop:Items", "7"), new("Next", "there")], options: atOnce);
 
             await UntilAsync(() => settings["Next"] == "there");
             Assert.Equal(("7", null), (settings["Shop:Items"], settings["Shop:Name"]));
@@ -144,7 +144,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await Stored.PutAsync("early/Shop/Name", "first");
         await UntilAsync(() => settings["Shop:Name"] == "first");
         await Stored.PutAsync("early/Shop/City", "Bern");
-        await Stored.ReleaseAsync("early/", [new("Shop:Items", "6")], "canary", new ReleaseOptions { SkipValidation = true });
+        await Stored.RollOutAsync("early/", [new("Shop:Items", "6")], "canary", new ReleaseOptions { SkipValidation = true });
 
         await UntilAsync(() => settings["Shop:Items"] == "6");
         string? city = settings["Shop:City"];
@@ -159,7 +159,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await Stored.PutAsync("behind/Shop/Items", "5");
         IConfigurationRoot settings = await ConfigureAsync("behind", "canary");
         using var ending = (IDisposable)settings;
-        SettingsRelease first = await Stored.ReleaseAsync("behind/", [new("Shop:Items", "6")], "canary", atOnce);
+        SettingsRelease first = await Stored.RollOutAsync("behind/", [new("Shop:Items", "6")], "canary", atOnce);
         await UntilAsync(() => settings["Shop:Items"] == "6");
         using ManualResetEventSlim mayGoOn = new();
         using IDisposable slow = settings.GetReloadToken().RegisterChangeCallback(_ => mayGoOn.Wait(WaitTimeout), null);
@@ -167,7 +167,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await UntilAsync(() => settings["Shop:Name"] == "first");
 
         await first.PublishAsync();
-        await Stored.ReleaseAsync("behind/", [new("Next", "there")], options: atOnce);
+        await Stored.RollOutAsync("behind/", [new("Next", "there")], options: atOnce);
 
         HashSet<string?> seen = [];
         await UntilAsync(() =>
@@ -185,7 +185,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await Stored.PutAsync("ill/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("ill", "canary"), other = await StartAsync("ill");
 
-        SettingsRelease rollout = await Stored.ReleaseAsync("ill/", [new("Shop:Items", "13")], first: "canary");
+        SettingsRelease rollout = await Stored.RollOutAsync("ill/", [new("Shop:Items", "13")], canary: "canary");
         long released = Stopwatch.GetTimestamp();
         ConfigRevision beside = await Stored.PutAsync("ill/Other", "1");
         CoordinatorException dropped = await Assert.ThrowsAsync<CoordinatorException>(() => rollout.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
@@ -206,7 +206,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await using ShopApplication other = await StartAsync("start");
 
         // The canary's options validation rejects the rollout, so the canary starts with the published settings.
-        SettingsRelease rejected = await Stored.ReleaseAsync("start/", [new("Shop:Items", "20")], first: "canary");
+        SettingsRelease rejected = await Stored.RollOutAsync("start/", [new("Shop:Items", "20")], canary: "canary");
         CoordinatorException why;
         await using (ShopApplication careful = await StartAsync("start", "canary", max: 10))
         {
@@ -216,7 +216,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         Assert.Contains("ShopOptions: At most 10 items.", why.Message, StringComparison.Ordinal);
 
         // This time the options are valid, but a hosted service fails at startup.
-        SettingsRelease fatal = await Stored.ReleaseAsync("start/", [new("Shop:Items", "21")], first: "canary");
+        SettingsRelease fatal = await Stored.RollOutAsync("start/", [new("Shop:Items", "21")], canary: "canary");
         await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync("start", "canary", fatal: 21));
         why = await Assert.ThrowsAsync<CoordinatorException>(() => fatal.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
         Assert.Contains("failed to start", why.Message, StringComparison.Ordinal);
@@ -229,7 +229,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await Stored.PutAsync("blind/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("blind", "canary");
 
-        SettingsRelease rollout = await Stored.ReleaseAsync("blind/", [new("Shop:Items", "many")], "canary", new ReleaseOptions { SkipValidation = true });
+        SettingsRelease rollout = await Stored.RollOutAsync("blind/", [new("Shop:Items", "many")], "canary", new ReleaseOptions { SkipValidation = true });
 
         CoordinatorException why = await Assert.ThrowsAsync<CoordinatorException>(() => rollout.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
         Assert.Contains("Shop:Items", why.Message, StringComparison.Ordinal);
@@ -240,7 +240,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
     public async Task A_host_that_is_built_but_never_started_does_not_reject_a_rollout_or_run_health_checks()
     {
         await Stored.PutAsync("job/Shop/Items", "5");
-        SettingsRelease rollout = await Stored.ReleaseAsync("job/", [new("Shop:Items", "6")], "canary", new ReleaseOptions { SkipValidation = true });
+        SettingsRelease rollout = await Stored.RollOutAsync("job/", [new("Shop:Items", "6")], "canary", new ReleaseOptions { SkipValidation = true });
         HostApplicationBuilder builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
         builder.Configuration.AddConfiguration(await ConfigureAsync("job", "canary"), shouldDisposeConfiguration: true);
         await UntilAsync(async () => (await Stored.FindInstancesAsync("job")).Any(same => same.Releases.Count == 1));
@@ -270,9 +270,9 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await UntilAsync(async () => (await Stored.FindInstancesAsync("chained")).Count == 1);
 
         ReleaseRefusedException rejected = await Assert.ThrowsAsync<ReleaseRefusedException>(
-            () => Stored.ReleaseAsync("chained/", [new("Shop:Items", "11")]));
+            () => Stored.RollOutAsync("chained/", [new("Shop:Items", "11")]));
         Assert.Equal("ShopOptions: At most 10 items.", Assert.Single(rejected.Refusals).Problem);
-        await Stored.ReleaseAsync("chained/", [new("Shop:Items", "9")]);
+        await Stored.RollOutAsync("chained/", [new("Shop:Items", "9")]);
 
         IHost Build(int max)
         {
@@ -343,7 +343,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
     {
         await using HttpTestSilo silo = await group.ServeAsync(options => (options.SecretKeys, options.SecretPrefixes) = ([new byte[32]], ["vault/"]));
         await using CoordinatorClient client = new(silo.Address.ToString().TrimEnd('/'));
-        await client.Configuration.ReleaseAsync("vault/", [new("Password", "swordfish")], "canary", new ReleaseOptions { SkipValidation = true });
+        await client.Configuration.RollOutAsync("vault/", [new("Password", "swordfish")], "canary", new ReleaseOptions { SkipValidation = true });
 
         Assert.Contains("swordfish", (await client.Configuration.GetAsync("~releases/vault/~release"))!.GetString(), StringComparison.Ordinal);
         // A server without the encryption key cannot read the rollout, which proves that it is stored encrypted.
@@ -388,7 +388,7 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
         await using LinkRelay relay = group.Relay();
         await using (ShopApplication canary = await StartAsync("away", "canary", copy: copy, address: InProcessGroupFixture.AddressOf(relay)))
         {
-            await Stored.ReleaseAsync("away/", [new("Shop:Items", "6")], first: "canary");
+            await Stored.RollOutAsync("away/", [new("Shop:Items", "6")], canary: "canary");
             await UntilAsync(() => canary.Shop.Items == 6 && File.ReadAllText(copy).Contains("Releases", StringComparison.Ordinal));
             await UntilAsync(async () => (await Stored.FindInstancesAsync("away")).Any(same => same.Releases.Count == 1));
         }
@@ -404,11 +404,11 @@ public sealed class SettingsRolloutTests(InProcessGroupFixture group, ITestOutpu
     [Fact]
     public async Task A_rollout_requires_the_WithoutCheck_option_if_no_instance_can_validate_it()
     {
-        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => Stored.ReleaseAsync("nobody/", [new("a", "1")]));
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => Stored.RollOutAsync("nobody/", [new("a", "1")]));
         Assert.Equal(ErrorCodes.ReleaseNotChecked, rejected.Code);
         Assert.Equal(0, await Stored.CountAsync("nobody/"));
 
-        SettingsRelease rollout = await Stored.ReleaseAsync("nobody/", [new("a", "1")], options: new ReleaseOptions { SkipValidation = true });
+        SettingsRelease rollout = await Stored.RollOutAsync("nobody/", [new("a", "1")], options: new ReleaseOptions { SkipValidation = true });
 
         Assert.True(rollout.IsPublished);
         Assert.Equal("1", (await Stored.GetAsync("nobody/a"))!.GetString());

@@ -19,7 +19,7 @@ public sealed class InApplicationCanaryTests(PostgresServer server) : InApplicat
     {
         IHost other = await StartAsync();
         await PutAsync(other, "ready");
-        await Of(other).Configuration.ReleaseAsync("app/", [new("End", "throw")], "canary", new ReleaseOptions { SkipValidation = true });
+        await Of(other).Configuration.RollOutAsync("app/", [new("End", "throw")], "canary", new ReleaseOptions { SkipValidation = true });
 
         using (UserProcess canary = UserProcess.Start("canary", $"{ConnectionString}\n{Folder}\napp/"))
             await canary.FollowAsync(_ => { }).WaitAsync(WaitTimeout);
@@ -34,7 +34,7 @@ public sealed class InApplicationCanaryTests(PostgresServer server) : InApplicat
         IHost other = await StartAsync();
         await PutAsync(other, "ready");
         SettingsRelease rollout = await Of(other).Configuration
-            .ReleaseAsync("app/", [new("End", "kill")], "canary", new ReleaseOptions { SkipValidation = true });
+            .RollOutAsync("app/", [new("End", "kill")], "canary", new ReleaseOptions { SkipValidation = true });
 
         using (UserProcess canary = UserProcess.Start("canary", $"{ConnectionString}\n{Folder}\napp/"))
             await canary.FollowAsync(_ => { }).WaitAsync(WaitTimeout);
@@ -54,7 +54,7 @@ public sealed class InApplicationCanaryTests(PostgresServer server) : InApplicat
         builder.Services.AddHostedService<FailingWorker>();
         IHost canary = await StartAsync(builder);
 
-        await Of(other).Configuration.ReleaseAsync("app/", [new("Fatal", "hunter2")], "canary", new ReleaseOptions { SkipValidation = true });
+        await Of(other).Configuration.RollOutAsync("app/", [new("Fatal", "hunter2")], "canary", new ReleaseOptions { SkipValidation = true });
         await canary.WaitForShutdownAsync().WaitAsync(WaitTimeout);
         await StopAsync(canary);
 

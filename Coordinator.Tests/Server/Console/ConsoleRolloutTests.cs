@@ -71,8 +71,8 @@ public sealed class ConsoleRolloutTests(ChromiumFixture chromium, InProcessGroup
         await using ShopApplication canary = await ShopApplication.StartAsync("shop", group.Address, "canary");
         await using ShopApplication other = await ShopApplication.StartAsync("shop", group.Address);
         await using ShopApplication unrelated = await ShopApplication.StartAsync("stock", group.Address, "canary");
-        await group.Client.Configuration.ReleaseAsync("stock", [new("Limit", "100")], options: new ReleaseOptions { SkipValidation = true });
-        await group.Client.Configuration.ReleaseAsync("shop", [new("Shop:Items", "6"), new("Shop:Name", "new")], first: "canary");
+        await group.Client.Configuration.RollOutAsync("stock", [new("Limit", "100")], options: new ReleaseOptions { SkipValidation = true });
+        await group.Client.Configuration.RollOutAsync("shop", [new("Shop:Items", "6"), new("Shop:Name", "new")], canary: "canary");
 
         IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/releases"));
         ILocator row = page.GetByRole(AriaRole.Row, new() { Name = "shop/" }).First;
@@ -88,7 +88,7 @@ public sealed class ConsoleRolloutTests(ChromiumFixture chromium, InProcessGroup
         await Expect(row).ToContainTextAsync("dropped");
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shop/Shop/Items"))!.GetString());
 
-        await group.Client.Configuration.ReleaseAsync("shop", [new("Shop:Items", "7")], first: "canary");
+        await group.Client.Configuration.RollOutAsync("shop", [new("Shop:Items", "7")], canary: "canary");
         await row.GetByRole(AriaRole.Button, new() { Name = "Publish…" }).ClickAsync();
         await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("Shop/Items 5 → 7");
         await page.GetByRole(AriaRole.Button, new() { Name = "Publish rollout" }).ClickAsync();

@@ -20,7 +20,7 @@ public sealed class InstanceReportAccessTests : IAsyncLifetime
     public async Task InitializeAsync()
     {
         _server = await RolloutServer.StartAsync();
-        _rollout = await _server.Operator.ReleaseAsync("app/", [new("Shop:Items", "6")], "canary", RolloutServer.Unchecked);
+        _rollout = await _server.Operator.RollOutAsync("app/", [new("Shop:Items", "6")], "canary", RolloutServer.Unchecked);
     }
 
     public async Task DisposeAsync() => await _server.DisposeAsync();

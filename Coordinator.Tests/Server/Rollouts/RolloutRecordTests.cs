@@ -27,10 +27,10 @@ public sealed class RolloutRecordTests : IAsyncLifetime
     {
         static Setting[] Many(int count) => [.. Enumerable.Range(0, count).Select(i => new Setting($"Section{i / 10}:Setting{i}", $"value {i}"))];
         CoordinatorException tooMany = await Assert.ThrowsAsync<CoordinatorException>(
-            () => Stored.ReleaseAsync("app/", Many(ReleaseRules.ChangesMax + 1), options: RolloutServer.Unchecked));
+            () => Stored.RollOutAsync("app/", Many(ReleaseRules.ChangesMax + 1), options: RolloutServer.Unchecked));
         Assert.Equal(ErrorCode.TooManyOperations, tooMany.Code);
 
-        SettingsRelease rollout = await Stored.ReleaseAsync("app/", Many(ReleaseRules.ChangesMax), "canary", RolloutServer.Unchecked);
+        SettingsRelease rollout = await Stored.RollOutAsync("app/", Many(ReleaseRules.ChangesMax), "canary", RolloutServer.Unchecked);
         await rollout.PublishAsync(RolloutServer.Unchecked, CancellationToken.None);
 
         ConfigSnapshot published = await Stored.SnapshotAsync("app/");
@@ -77,14 +77,14 @@ public sealed class RolloutRecordTests : IAsyncLifetime
         await _server.AllowAsync(("alice", Writes), ("bob", Writes));
         CoordinatorConfiguration alice = await _server.ConnectAsync("alice", clientName: "operator"), bob = await _server.ConnectAsync("bob", "operator");
 
-        await alice.ReleaseAsync("app/", [new("Items", "6")], "canary", RolloutServer.Unchecked);
+        await alice.RollOutAsync("app/", [new("Items", "6")], "canary", RolloutServer.Unchecked);
         await (await bob.FindRolloutAsync("app/"))!.PublishAsync(RolloutServer.Unchecked, CancellationToken.None);
         await (await bob.FindRolloutAsync("app/"))!.DropAsync();
         SettingsRelease dropped = (await Stored.FindRolloutAsync("app/"))!;
         Assert.Equal(("alice", "by bob"), (dropped.By, dropped.Reason));
 
         // A writer that alters the values of another identity's rollout becomes its creator.
-        await alice.ReleaseAsync("app/", [new("Items", "7")], "canary", RolloutServer.Unchecked);
+        await alice.RollOutAsync("app/", [new("Items", "7")], "canary", RolloutServer.Unchecked);
         StoredRollout active = StoredRollout.Read((await bob.GetAsync(RecordKey))!)!;
         RolloutSettingChange altered = active.Changes[0] with { After = new RolloutSettingValue("text/plain", "8") };
         await bob.PutAsync(RecordKey, (active with { State = RolloutState.Published, Changes = [altered] }).ToBytes());
@@ -96,7 +96,7 @@ public sealed class RolloutRecordTests : IAsyncLifetime
     {
         await Stored.PutAsync("app/Secrets/Password", "old-secret");
         await Stored.PutAsync("app/Secrets/Retired", "retired-secret");
-        SettingsRelease rollout = await Stored.ReleaseAsync(
+        SettingsRelease rollout = await Stored.RollOutAsync(
             "app/", [new("Secrets:Password", "new-secret"), new("Secrets:Added", "added-secret"), new("User", "new")], "canary",
             RolloutServer.Unchecked with { Deletions = ["Secrets:Retired"] });
         ConfigEntry active = (await Stored.GetAsync(RecordKey))!;
@@ -169,7 +169,7 @@ public sealed class RolloutRecordTests : IAsyncLifetime
     public async Task A_rollout_is_not_partly_reverted_if_the_previous_secret_was_compacted()
     {
         await Stored.PutAsync("app/Secrets/Password", "old-secret");
-        SettingsRelease rollout = await Stored.ReleaseAsync(
+        SettingsRelease rollout = await Stored.RollOutAsync(
             "app/", [new("Secrets:Password", "new-secret"), new("User", "new")], options: RolloutServer.Unchecked);
         await Stored.CompactAsync((await Stored.SnapshotAsync("app/")).Revision);
 

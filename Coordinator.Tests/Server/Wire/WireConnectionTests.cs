@@ -25,8 +25,9 @@ public sealed class WireConnectionTests : IAsyncLifetime
     {
         using WireTestClient client = new(await _silo.OpenSocketAsync());
         Welcome welcome = await client.GreetAsync();
+        string release = Coordinator.Peers.BuildVersion.Number.Split('+')[0];
         Assert.Equal(
-            new Welcome { ProtocolVersion = Limits.ProtocolVersion, ClusterId = "cluster", Groups = 1, SiloId = "silo-1" }, welcome);
+            new Welcome { ProtocolVersion = Limits.ProtocolVersion, ClusterId = "cluster", Groups = 1, SiloId = "silo-1", Release = release }, welcome);
     }
 
     [Fact]

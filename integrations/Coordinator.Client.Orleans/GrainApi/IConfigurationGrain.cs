@@ -77,7 +77,7 @@ public sealed record PutRequest(
     [Id(3)]
     public Guid Nonce { get; init; } = WriteNonceSource.Shared.Next();
 
-    /// <summary>Whether the call prevents a later execution. An earlier version executes the request instead.</summary>
+    /// <summary>Whether the call prevents a later execution.</summary>
     [Id(4)]
     internal bool IsWithdrawal { get; init; }
 
@@ -100,7 +100,7 @@ public sealed record DeleteRequest([property: Id(0)] long? ExpectedRevision = nu
     [Id(1)]
     public Guid Nonce { get; init; } = WriteNonceSource.Shared.Next();
 
-    /// <summary>Whether the call prevents a later execution. An earlier version executes the request instead.</summary>
+    /// <summary>Whether the call prevents a later execution.</summary>
     [Id(2)]
     internal bool IsWithdrawal { get; init; }
 }

@@ -51,7 +51,7 @@ public sealed record LeaseRequest([property: Id(0)] TimeSpan Ttl, [property: Id(
     [Id(2)]
     public Guid Nonce { get; init; } = Guid.NewGuid();
 
-    /// <summary>Whether the call releases the request's grant. An earlier version returns that grant instead.</summary>
+    /// <summary>Whether the call releases the request's grant.</summary>
     [Id(3)]
     internal bool IsWithdrawal { get; init; }
 }

@@ -53,8 +53,6 @@ public sealed record LockRequest([property: Id(0)] TimeSpan Ttl, [property: Id(1
     [Id(3)]
     public Guid Nonce { get; init; } = Guid.NewGuid();
 
-    // A silo of an earlier version ignores the following fields, and handles the call as a retry.
-
     /// <summary>The rest of the wait if the caller polls, and therefore accepts a pending response.</summary>
     [Id(4)]
     internal TimeSpan? RemainingWait { get; init; }

@@ -1,24 +1,14 @@
-using System.ComponentModel;
-
 namespace Coordinator.Configuration;
 
 /// <summary>Options that control an import of settings.</summary>
 public sealed record ImportOptions
 {
-    /// <summary>The earlier name of <see cref="DeleteOmittedKeys"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool DeletesOthers { get => DeleteOmittedKeys; init => DeleteOmittedKeys = value; }
-
     /// <summary>
     /// Gets a value indicating whether the import deletes existing keys under the prefix that are not among the
     /// imported settings. If so, the stored settings match the imported settings exactly afterward.
     /// </summary>
     /// <value>The default is <see langword="false"/>.</value>
     public bool DeleteOmittedKeys { get; init; }
-
-    /// <summary>The earlier name of <see cref="DryRun"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool IsTrial { get => DryRun; init => DryRun = value; }
 
     /// <summary>
     /// Gets a value indicating whether the import is a dry run, which changes nothing and reports the changes that it

@@ -125,14 +125,7 @@ internal sealed class SettingsImporter(CoordinatorConfiguration configuration, s
         {
             HashSet<string> taken = [.. first.Select(KeyOf)];
             Step[][] ordered = [.. batches.Select(steps => Array.FindAll(steps, step => !taken.Contains(KeyOf(step)))).Prepend(first)];
-            try
-            {
-                return await WriteAsync(Array.FindAll(ordered, steps => steps.Length > 0), checks, basis, result, cancellationToken).ConfigureAwait(false);
-            }
-            catch (CoordinatorException e) when (e.Code is ErrorCode.TooManyOperations or ErrorCode.MemberNotUpgraded)
-            {
-                // A cluster whose upgrade is not confirmed accepts only ordinary transactions.
-            }
+            return await WriteAsync(Array.FindAll(ordered, steps => steps.Length > 0), checks, basis, result, cancellationToken).ConfigureAwait(false);
         }
         result.Check?.AddWarning("Only the end result was validated. The states between the import's transactions were not.");
         return await WriteAsync(batches, checks, basis, result, cancellationToken).ConfigureAwait(false);

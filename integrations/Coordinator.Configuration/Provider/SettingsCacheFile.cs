@@ -176,8 +176,7 @@ internal sealed class SettingsCacheFile(string path, string prefix, string? form
 
     private sealed record Content(string? Format, string? Prefix, long Revision, string? Sha256, IReadOnlyList<Item>? Items)
     {
-        // The following properties are excluded from the Sha256 checksum. Earlier versions of this library may share
-        // the file, and those versions do not recognize these properties.
+        // The stored format excludes the following properties from the Sha256 checksum.
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
         [JsonPropertyOrder(-1)]
         public string? Cluster { get; init; }

@@ -1,14 +1,8 @@
-using System.ComponentModel;
-
 namespace Coordinator.Configuration;
 
 /// <summary>Options that control a rollout of settings.</summary>
 public sealed record ReleaseOptions
 {
-    /// <summary>The earlier name of <see cref="DeleteOmittedKeys"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool DeletesOthers { get => DeleteOmittedKeys; init => DeleteOmittedKeys = value; }
-
     /// <summary>
     /// Gets a value indicating whether the rollout also deletes all keys under the prefix that it does not mention.
     /// </summary>
@@ -19,10 +13,6 @@ public sealed record ReleaseOptions
     /// <remarks>A path that has no stored setting is ignored.</remarks>
     /// <value>The default is an empty list.</value>
     public IReadOnlyList<string> Deletions { get; init; } = [];
-
-    /// <summary>The earlier name of <see cref="SkipValidation"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool WithoutCheck { get => SkipValidation; init => SkipValidation = value; }
 
     /// <summary>Gets a value indicating whether validation by the application's instances is skipped.</summary>
     /// <remarks>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
@@ -60,37 +59,6 @@ public static class SettingsReleaseExtensions
                 : options.CheckTimeout, cancellationToken).ConfigureAwait(false);
         return new SettingsRelease(flow, rollout);
     }
-
-    /// <summary>The earlier name of <see cref="RollOutAsync"/>.</summary>
-    /// <param name="configuration">The client's configuration API.</param>
-    /// <param name="prefix">The key prefix of the settings.</param>
-    /// <param name="changes">The settings to change.</param>
-    /// <param name="first">The label of the canaries, or <see langword="null"/> to publish immediately.</param>
-    /// <param name="options">The rollout options, or <see langword="null"/> to use the defaults.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>The rollout.</returns>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static Task<SettingsRelease> ReleaseAsync(
-        this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> changes, string? first = null, ReleaseOptions? options = null,
-        CancellationToken cancellationToken = default) => configuration.RollOutAsync(prefix, changes, first, options, cancellationToken);
-
-    /// <summary>The earlier name of <see cref="PreviewRolloutAsync"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static Task<ReleasePreview> PreviewReleaseAsync(
-        this CoordinatorConfiguration configuration, string prefix, IEnumerable<Setting> changes, ReleaseOptions? options = null,
-        CancellationToken cancellationToken = default) => configuration.PreviewRolloutAsync(prefix, changes, options, cancellationToken);
-
-    /// <summary>The earlier name of <see cref="FindRolloutAsync"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static Task<SettingsRelease?> FindReleaseAsync(
-        this CoordinatorConfiguration configuration, string prefix, CancellationToken cancellationToken = default) =>
-        configuration.FindRolloutAsync(prefix, cancellationToken);
-
-    /// <summary>The earlier name of <see cref="ListRolloutsAsync"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static Task<IReadOnlyList<SettingsRelease>> ListReleasesAsync(
-        this CoordinatorConfiguration configuration, string prefix = "", CancellationToken cancellationToken = default) =>
-        configuration.ListRolloutsAsync(prefix, cancellationToken);
 
     /// <summary>
     /// Determines the changes that <see cref="RollOutAsync"/> would make and has the instances validate them, without

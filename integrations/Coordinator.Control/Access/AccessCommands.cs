@@ -110,16 +110,7 @@ internal static class AccessCommands
     public static async Task<string[]> GrantedPrefixesAsync(ParseResult parsed, CoordinatorClient client, CancellationToken cancelled)
     {
         using ApiClient api = GlobalOptions.OpenApi(parsed, client);
-        JsonObject caller;
-        try
-        {
-            caller = await api.GetAsync($"{Path}/me", cancelled);
-        }
-        catch (CoordinatorException e) when (e.Code == ErrorCodes.UnknownPath)
-        {
-            // The server runs the first Coordinator version, which has no access control, so all names are allowed.
-            return [""];
-        }
+        JsonObject caller = await api.GetAsync($"{Path}/me", cancelled);
         return caller["grants"] is { } grants && !caller["operator"]!.GetValue<bool>()
             ? [.. grants.AsArray().Select(grant => grant!["prefix"]!.ToString()).Distinct().Order(StringComparer.Ordinal)]
             : [""];

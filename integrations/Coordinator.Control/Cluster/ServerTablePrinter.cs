@@ -13,8 +13,8 @@ internal static class ServerTablePrinter
     public static void Write(JsonObject status)
     {
         JsonNode[] silos = [.. status["silos"]?.AsArray().Select(silo => silo!) ?? []];
-        // For a single server, print its version. Earlier server versions do not include it in the status.
-        if (silos.Length == 0 && status["program"] is not null)
+        // For a single server, print its version.
+        if (silos.Length == 0)
             Console.WriteLine($"version {ProgramOf(status)}");
         if (silos.Length > 0)
         {
@@ -25,10 +25,7 @@ internal static class ServerTablePrinter
             Console.WriteLine(CommandOutputWriter.Printable(warning));
     }
 
-    /// <summary>
-    /// Returns the warnings of all servers. If the contacted server runs an earlier version, only its own warnings are
-    /// available.
-    /// </summary>
+    /// <summary>Returns the warnings of all servers, or of the contacted server if the status lists none.</summary>
     internal static IEnumerable<string> WarningsOf(JsonObject status)
     {
         JsonNode[] reporting = [.. status["silos"]?.AsArray().Select(silo => silo!).Where(silo => silo["warnings"] is not null) ?? []];

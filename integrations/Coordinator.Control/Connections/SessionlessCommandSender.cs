@@ -24,7 +24,7 @@ internal sealed class SessionlessCommandSender(CoordctlDatabaseConnection databa
     /// <summary>Connects if necessary, and returns the number of groups.</summary>
     public async Task<int> ConnectAsync(CancellationToken cancelled)
     {
-        Hello hello = new() { ProtocolVersion = Limits.ProtocolVersion, ClientName = options.ClientName };
+        Hello hello = new() { ProtocolVersion = Limits.ProtocolVersion, ClientName = options.ClientName, Release = ReleaseNumber.Current };
         return (_welcome ??= (await ExchangeAsync(new() { Hello = hello }, cancelled)).Welcome).Groups;
     }
 

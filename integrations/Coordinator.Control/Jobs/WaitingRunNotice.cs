@@ -51,7 +51,7 @@ internal static class WaitingRunNotice
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(line));
             if (notices.Count > MaxListedJobs)
                 await Console.Error.WriteLineAsync($"coordctl: {notices.Count - MaxListedJobs} more jobs have such runs. Run \"coordctl jobs\" to list them.");
-            if (sharedOffer is not null && changed.Any(job => job.IsCancelable && job.Startable.Any()))
+            if (sharedOffer is not null && changed.Any(job => job.Startable.Any()))
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(sharedOffer));
         }
         // The change has succeeded, and does not require the permission to observe the job.
@@ -87,7 +87,7 @@ internal static class WaitingRunNotice
         }
         if (runs.Length > MaxListedRuns)
             yield return $"  and {runs.Length - MaxListedRuns} more";
-        if (offers || !job.IsCancelable)
+        if (offers)
             yield return $"  {OfferOf(job, runs)}";
     }
 
@@ -95,8 +95,6 @@ internal static class WaitingRunNotice
 
     private static string OfferOf(JobDescription job, PendingRunDescription[] runs)
     {
-        if (!job.IsCancelable)
-            return "Canceling a waiting run requires feature level 15.";
         string command = $"coordctl job cancel-waiting {job.Name}";
         return runs.Length == job.Startable.Count()
             ? $"To cancel the waiting runs, run \"{command}\"."

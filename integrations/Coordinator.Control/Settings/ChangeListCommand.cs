@@ -73,14 +73,7 @@ internal static class ChangeListCommand
     public static async Task<List<ConfigChangeOutput>> ReadKeyAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
     {
         ConfigArgumentValidator.CheckKey(key);
-        try
-        {
-            return await ReadAsync(configuration, new ListConfigHistory { Prefix = key, IsKey = true }, cancelled);
-        }
-        catch (CoordinatorException e) when (e.Code == ErrorCode.InvalidRequest)
-        {
-            return await EarlierServerHistoryReader.ReadAsync(configuration, key, cancelled);
-        }
+        return await ReadAsync(configuration, new ListConfigHistory { Prefix = key, IsKey = true }, cancelled);
     }
 
     private static async Task<List<ConfigChangeOutput>> ReadAsync(CoordinatorConfiguration configuration, ListConfigHistory list, CancellationToken cancelled)

@@ -37,8 +37,7 @@ internal static class ConfigCommands
         Get(), Put(), Remove(), List(), ConfigHistoryCommands.Watch(), ChangeListCommand.Build(), ConfigHistoryCommands.Diff(),
         ConfigHistoryCommands.RollBack(), EraseHistoryCommand.Build(), SecretMask.Option,
         RetentionCommand.Build(), ImportExportCommands.Import(), ImportExportCommands.Export(),
-        RolloutCommands.RollOut("rollout"), RolloutCommands.Publish(), RolloutCommands.Drop(), RolloutCommands.List("rollouts"),
-        RolloutCommands.Instances(), RolloutCommands.RollOut("release", isHidden: true), RolloutCommands.List("releases", isHidden: true),
+        RolloutCommands.RollOut(), RolloutCommands.Publish(), RolloutCommands.Drop(), RolloutCommands.List(), RolloutCommands.Instances(),
         GlobalOptions.KeyFile,
     };
 

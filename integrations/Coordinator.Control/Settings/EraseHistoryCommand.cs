@@ -18,17 +18,8 @@ internal static class EraseHistoryCommand
             string name = parsed.GetRequiredValue(key);
             ConfigArgumentValidator.CheckKey(name);
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            Contracts.CommandAnswer erased;
-            try
-            {
-                erased = await client.Configuration.WriteAsync(new() { CompactConfig = new() { Key = name } }, GroupRoutingKey.Of(name), cancelled);
-            }
-            // An earlier server ignores the key, and then rejects a compaction without a revision.
-            catch (CoordinatorException e) when (e.Code == Contracts.ErrorCode.InvalidRequest && !GlobalOptions.IsOffline(parsed))
-            {
-                await Console.Error.WriteLineAsync($"coordctl: nothing was erased. Upgrade all servers and run coordctl confirm-upgrade. ({e.Message})");
-                return ExitCode.No;
-            }
+            Contracts.CommandAnswer erased =
+                await client.Configuration.WriteAsync(new() { CompactConfig = new() { Key = name } }, GroupRoutingKey.Of(name), cancelled);
             string? remains = await ErasureWaiter.WaitAsync(
                 query => client.Configuration.QueryAsync(query, GroupRoutingKey.Of(name), cancelled), GlobalOptions.TimeoutOf(parsed) ?? PurgeTimeout,
                 cancelled);

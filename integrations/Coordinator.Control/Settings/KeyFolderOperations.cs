@@ -24,16 +24,11 @@ internal static class KeyFolderOperations
         {
             found = await configuration.SnapshotAsync(name, options, cancelled);
         }
-        // An earlier server version fails even if the missing history belongs to a neighbor such as "shop-admin/".
-        catch (RevisionCompactedException) when (revision is not null && !SettingPath.IsPrefix(name))
-        {
-            found = await ReadSeparatelyAsync(SettingPath.Separators);
-        }
         // In a cluster with several Raft groups, keys such as "shop:a" and "shop/a" can be in different groups, whose
         // revisions are unrelated. Fall back to reading only the key itself and the keys under "shop/".
         catch (CoordinatorException e) when (e.Code == ErrorCode.SpansGroups && !SettingPath.IsPrefix(name))
         {
-            found = await ReadSeparatelyAsync(["/"]);
+            found = await ReadKeyAndFolderAsync();
         }
         return found with
         {
@@ -45,10 +40,9 @@ internal static class KeyFolderOperations
 
         bool IsRecord(string key) => PartitionedServiceKeyNames.IsRecord(key) || (name.Length == 0 && ReleaseNames.IsRelease(key));
 
-        async Task<ConfigSnapshot> ReadSeparatelyAsync(IReadOnlyList<string> separators)
+        async Task<ConfigSnapshot> ReadKeyAndFolderAsync()
         {
-            ConfigSnapshot[] parts = await Task.WhenAll(separators.Select(separator => configuration.SnapshotAsync(name + separator, options, cancelled)));
-            ConfigSnapshot below = parts[0] with { Entries = [.. parts.SelectMany(part => part.Entries)], Lost = [.. parts.SelectMany(part => part.Lost)] };
+            ConfigSnapshot below = await configuration.SnapshotAsync(name + "/", options, cancelled);
             try
             {
                 return await configuration.GetAsync(name, options, cancelled) is { } entry ? below with { Entries = [entry, .. below.Entries] } : below;
@@ -73,9 +67,6 @@ internal static class KeyFolderOperations
         string[] keys = [.. now.Entries.Concat(then.Entries).Select(entry => entry.Key).Distinct()];
         if (keys.Length == 0)
             return null;
-        // This rollback matches no key. It fails before anything has changed if the feature level is too low.
-        if (then.Lost.Count > 0)
-            await configuration.RollBackRetainedAsync($"{name}/~none/", now.Revision, cancelled);
         long made = await RollBackAtOnceAsync(configuration, name, then, now, cancelled);
         // Also roll back each prefix, such as "shop/". This covers changes that did not fit in the transaction above.
         // It also restores which keys take effect as settings.

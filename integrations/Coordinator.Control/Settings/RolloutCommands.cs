@@ -11,7 +11,7 @@ namespace Coordinator.Control;
 /// </summary>
 internal static class RolloutCommands
 {
-    public static Command RollOut(string name, bool isHidden = false)
+    public static Command RollOut()
     {
         Argument<string> prefix = Prefix("The key prefix of the settings. With app/, the setting Shop:Currency is stored as app/Shop/Currency.");
         Option<string[]> files = new("--file")
@@ -22,7 +22,6 @@ internal static class RolloutCommands
         Option<bool> deletes = new("--delete") { Description = "Also deletes keys under the prefix that are not in any file." };
         Option<string[]> unset = new("--unset") { Description = "Deletes a setting or section, such as Shop:Currency. Can be repeated.", HelpName = "setting" };
         Option<bool> isDryRun = new("--dry-run") { Description = "Shows the changes and has the instances validate them, without applying them." };
-        Option<string?> first = new("--first") { Hidden = true };
         Option<string?> canary = new("--canary")
         {
             Description = "Applies the rollout only to instances with this label until it is published or dropped.",
@@ -33,11 +32,10 @@ internal static class RolloutCommands
             CommandLineDurationFormat.Option("--wait-timeout", "Like --wait, but exits with code 124 after this time. The rollout is not dropped.");
         Option<bool> isUnchecked = new("--unchecked") { Description = "Skips validation by the instances. Use it for an application that is not running yet." };
         Option<string?> encoding = TextInputReader.EncodingOption();
-        Command rollout = new(name, "Rolls out a settings change after all instances have validated it.")
+        Command rollout = new("rollout", "Rolls out a settings change after all instances have validated it.")
         {
-            prefix, files, deletes, unset, isDryRun, canary, first, isWaiting, waitTimeout, isUnchecked, encoding,
+            prefix, files, deletes, unset, isDryRun, canary, isWaiting, waitTimeout, isUnchecked, encoding,
         };
-        rollout.Hidden = isHidden;
         rollout.SetAction(async (parsed, cancelled) =>
         {
             ReleaseOptions options = new()
@@ -53,7 +51,7 @@ internal static class RolloutCommands
             if (parsed.GetValue(isDryRun))
                 return await PreviewAsync(parsed, client, parsed.GetRequiredValue(prefix), settings, secrets is not null, options, cancelled);
             SettingsRelease made = await client.Configuration.RollOutAsync(
-                parsed.GetRequiredValue(prefix), settings, parsed.GetValue(canary) ?? parsed.GetValue(first), options, cancelled);
+                parsed.GetRequiredValue(prefix), settings, parsed.GetValue(canary), options, cancelled);
             await ValidationResultPrinter.WarnAsync(made.Check);
             if (made is { First: { } label, IsPublished: false })
                 await WarnOfUnusedLabelAsync(client, made.Prefix, label, cancelled);
@@ -155,12 +153,11 @@ internal static class RolloutCommands
         return drop;
     }
 
-    public static Command List(string name, bool isHidden = false)
+    public static Command List()
     {
         Argument<string> prefix = Prefix("Lists only prefixes that begin with this text.");
         prefix.DefaultValueFactory = _ => "";
-        Command list = new(name, "Lists the latest rollout of each prefix.") { prefix };
-        list.Hidden = isHidden;
+        Command list = new("rollouts", "Lists the latest rollout of each prefix.") { prefix };
         list.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);

@@ -19,8 +19,6 @@ internal sealed class JobEventLogger(ILogger log)
             JobLog.Replaced(LogOf(state), state.Name, now.Schedule, state.Schedule.Text);
         else if (isInForce && !wasInForce)
             JobLog.InForce(LogOf(state), state.Name, state.Schedule.Text);
-        if (isInForce && before?.ScheduleVersion != now.ScheduleVersion)
-            ReportUncheckedRuns(state, now);
         if (now.Runs is not [{ Outcome: RunOutcome.Lost } last, ..])
             return;
         // On the first update, log a lost run only if this is the only instance. All instances might have crashed, and
@@ -34,18 +32,6 @@ internal sealed class JobEventLogger(ILogger log)
             JobLog.OutcomeNotReported(LogOf(state), null, state.Name, DueOf(state, last), NextOf(state, now));
         else if (isNew && !state.HasRun(last.Token))
             _ = ReportLossAsync(jobs, state, now);
-    }
-
-    /// <summary>
-    /// Warns if a run might have been missed before a schedule change. Below feature level 11, the cluster does not
-    /// keep the replaced schedule, and the missed runs cannot be computed.
-    /// </summary>
-    private void ReportUncheckedRuns(LocalJobState state, JobInfo now)
-    {
-        DateTimeOffset lastDue = DateTimeOffset.FromUnixTimeMilliseconds(now.DueAfterUnixMs);
-        DateTimeOffset changed = DateTimeOffset.FromUnixTimeMilliseconds(now.ScheduleSinceUnixMs);
-        if (now is { Paused: false, EarlierSchedules.Count: 0, DueAfterUnixMs: > 0 } && state.Schedule.After(lastDue) <= changed)
-            JobLog.MissedRunsUnchecked(LogOf(state), state.Name, state.Schedule.InZone(lastDue), state.Schedule.InZone(changed));
     }
 
     /// <summary>

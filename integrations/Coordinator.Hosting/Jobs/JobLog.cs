@@ -60,11 +60,6 @@ internal static partial class JobLog
         + "database failed over. The run counts as lost. {Next}")]
     public static partial void Unknown(ILogger log, string name, DateTimeOffset scheduledFor, string next);
 
-    [LoggerMessage(4269, LogLevel.Warning,
-        "Job \"{Name}\" skips any runs that its previous schedule missed between {LastDue:yyyy-MM-dd HH:mm:ss zzz} and {Changed:yyyy-MM-dd HH:mm:ss zzz}. "
-        + "To keep such runs, confirm the cluster's upgrade to feature level 11")]
-    public static partial void MissedRunsUnchecked(ILogger log, string name, DateTimeOffset lastDue, DateTimeOffset changed);
-
     [LoggerMessage(4270, LogLevel.Warning,
         "Job \"{Name}\" now uses the schedule \"{Present}\". This instance has the schedule \"{Own}\" and will not "
         + "run the job until no instance with the new schedule remains")]
@@ -115,11 +110,6 @@ internal static partial class JobLog
 
     [LoggerMessage(4292, LogLevel.Information, "Job \"{Name}\" is disabled on this instance by its Enabled option")]
     public static partial void Disabled(ILogger log, string name);
-
-    [LoggerMessage(4293, LogLevel.Warning,
-        "Job \"{Name}\" is disabled but stays registered, because unregistering requires feature level 11. "
-        + "Until this instance restarts, other instances cannot return to an earlier schedule")]
-    public static partial void StaysRegistered(ILogger log, string name);
 
     [LoggerMessage(4294, LogLevel.Warning,
         "Job \"{Name}\" is still waiting to start the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}, because this instance has reached "

@@ -29,7 +29,6 @@ internal sealed class JobLoop(
 
     private readonly ExponentialBackoff _pause = new(MinPause, MaxPause);
     private bool _hasLoggedOccupied;
-    private bool _hasLoggedRegistered;
 
     /// <summary>
     /// A callback that runs when the job is disabled, unregistered and not running. It returns whether the loop ends.
@@ -72,16 +71,13 @@ internal sealed class JobLoop(
     {
         // A run in progress still needs the job's updates, so the registration ends after the run.
         bool isRunning = state.RunsLocally;
-        bool isUnregistered = !isRunning && await followers.TryUnregisterAsync(client.Jobs, state, stopping);
         if (!isRunning)
-            await session.CloseAsync();
-        if (!isRunning && !isUnregistered && !_hasLoggedRegistered)
         {
-            _hasLoggedRegistered = true;
-            JobLog.StaysRegistered(log, state.Name);
+            await followers.UnregisterAsync(client.Jobs, state, stopping);
+            await session.CloseAsync();
         }
         outages.NoteRecovery(state);
-        return isUnregistered;
+        return !isRunning;
     }
 
     private async Task RegisterAsync(CancellationToken stopping)
@@ -209,7 +205,7 @@ internal sealed class JobLoop(
 
     private async Task ReportDueTimesAsync(CancellationToken withdrawn, CancellationToken stopping)
     {
-        DueTimeReport? report = followers.AcceptsReports(client.Jobs) ? state.FindUnreported(time.GetUtcNow()) : null;
+        DueTimeReport? report = state.FindUnreported(time.GetUtcNow());
         if (report is not null && await followers.ReportAsync(client.Jobs, state, report, withdrawn, stopping))
             LogSkipped(await FindRecordedAsync(report, stopping));
     }

@@ -12,14 +12,11 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogger news)
 {
-    private static readonly TimeSpan UpgradeCheckInterval = TimeSpan.FromMinutes(1);
-
     /// <summary>Limits concurrent registrations, so that they do not use up the client's open requests.</summary>
     private readonly FairConcurrencyLimiter _requests = new(64);
     private readonly JobSessionAllocator _sessions = new();
     private readonly ConcurrentDictionary<(CoordinatorJobs, int), GroupJobWatcher> _groups = new();
     private readonly ConcurrentDictionary<LocalJobState, GroupJobWatcher> _ofJobs = new();
-    private readonly ConcurrentDictionary<CoordinatorJobs, long> _reportRejectedAt = new();
 
     /// <summary>
     /// Returns whether a job is registered and its state is being watched. Returns <see langword="false"/> if the job
@@ -61,48 +58,33 @@ internal sealed class JobRegistrar(TimeProvider time, ILogger log, JobEventLogge
         }
     }
 
-    /// <summary>Returns false if the client's cluster has recently been below the feature level for reports.</summary>
-    public bool AcceptsReports(CoordinatorJobs ofClient) =>
-        !_reportRejectedAt.TryGetValue(ofClient, out long at) || time.GetElapsedTime(at) >= UpgradeCheckInterval;
-
     /// <summary>Reports due times, and returns whether the cluster recorded skipped times.</summary>
     /// <param name="withdrawn">Cancels the report only while it waits behind other requests.</param>
     public async Task<bool> ReportAsync(
         CoordinatorJobs ofClient, LocalJobState state, DueTimeReport report, CancellationToken withdrawn, CancellationToken stopping)
     {
         using IDisposable slot = await _requests.EnterAsync(withdrawn);
-        try
-        {
-            return AcceptsReports(ofClient) && await ofClient.ReportAsync(state.Name, report, stopping);
-        }
-        catch (CoordinatorException e) when (e.Code == ErrorCode.MemberNotUpgraded)
-        {
-            _reportRejectedAt[ofClient] = time.GetTimestamp();
-            return false;
-        }
+        return await ofClient.ReportAsync(state.Name, report, stopping);
     }
 
     /// <summary>
     /// Ends a job's registration, if it has one. A registration that remained would keep other instances from returning
     /// to an earlier schedule.
     /// </summary>
-    /// <returns><see langword="false"/> if the cluster's feature level does not support unregistering.</returns>
-    public async Task<bool> TryUnregisterAsync(CoordinatorJobs ofClient, LocalJobState state, CancellationToken stopping)
+    public async Task UnregisterAsync(CoordinatorJobs ofClient, LocalJobState state, CancellationToken stopping)
     {
         if (!_ofJobs.TryGetValue(state, out GroupJobWatcher? follower))
         {
             _sessions.Release(state);
-            return true;
+            return;
         }
         using IDisposable slot = await _requests.EnterAsync(stopping);
         // A request that fails can still take effect, so the job must be registered again when it is enabled.
         follower.Expect(state);
-        if (!await _sessions.Assign(ofClient, state).TryUnregisterAsync(state.Name, stopping))
-            return false;
+        await _sessions.Assign(ofClient, state).UnregisterAsync(state.Name, stopping);
         _ofJobs.TryRemove(state, out _);
         follower.Forget(state);
         _sessions.Release(state);
         state.Unregistered();
-        return true;
     }
 }

@@ -513,7 +513,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
 
     /// <summary>
     /// The record is more exact than the start of the rerun, because a run can become due while the rerun is being
-    /// requested. Below feature level 13, the cluster has no record.
+    /// requested. A job that an earlier release stored can lack the record.
     /// </summary>
     private DateTimeOffset? FindSettledBeforeRerun(JobInfo info)
     {

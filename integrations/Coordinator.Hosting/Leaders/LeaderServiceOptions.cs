@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Client;
 using Coordinator.Contracts;
 
@@ -36,10 +35,6 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions, ISupportsDeferre
     /// has been the leader for at least <see cref="MaxRetryDelay"/>.
     /// </remarks>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromSeconds(1);
-
-    /// <summary>The earlier name of <see cref="MaxRetryDelay"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan RetryDelayMax { get => MaxRetryDelay; set => MaxRetryDelay = value; }
 
     /// <summary>Gets or sets the upper limit to which <see cref="RetryDelay"/> grows.</summary>
     /// <value>From <see cref="RetryDelay"/> to one day. The default is one minute.</value>

@@ -1,6 +1,5 @@
 using System.Reflection;
 using Coordinator.Client;
-using Coordinator.Client.Settings;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
@@ -15,7 +14,7 @@ namespace Coordinator.Providers.Orleans.Settings;
 /// </summary>
 internal static class SharedClientRegistration
 {
-    private static readonly PropertyInfo[] Options = [.. typeof(CoordinatorClientOptions).GetProperties().Where(option => !OptionsBinder.IsHidden(option))];
+    private static readonly PropertyInfo[] Options = typeof(CoordinatorClientOptions).GetProperties();
     private static readonly CoordinatorClientOptions Defaults = new();
 
     public static void Add(IServiceCollection services, string provider)

@@ -126,24 +126,6 @@ public sealed class LocalJobStateTests
         void Report() => news.Report(null!, state, state.Report(jobs.Info()!, At("01:30")), jobs.Info()!);
     }
 
-    [Theory]
-    [InlineData(10, 1)]
-    [InlineData(11, 0)]
-    public void A_schedule_change_logs_a_warning_if_the_cluster_cannot_keep_missed_runs(int level, int warnings)
-    {
-        RecordedLog log = new();
-        LocalJobState state = New();
-        JobGroup jobs = JobGroup.AtLevel(level);
-        jobs.NowMs = Ms("00:30");
-        jobs.Follow("10 * * * *");
-        jobs.NowMs = Ms("03:30");
-        jobs.Follow(state.Schedule.Text);
-
-        new JobEventLogger(log.CreateLogger("")).Report(null!, state, before: null, jobs.Info()!);
-
-        Assert.Equal(warnings, log.Lines.Count(line => line.Id == 4269));
-    }
-
     private static LocalJobState New() => new("x", new ScheduledJobOptions { Schedule = "0 * * * *" }, JobSchedule.Parse("0 * * * *", "", "x"));
 
     private static JobInfo Reported(string dueAfter, params JobRunInfo[] runs) => new()

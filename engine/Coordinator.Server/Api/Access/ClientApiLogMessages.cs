@@ -48,8 +48,8 @@ internal static partial class ClientApiLogMessages
         + "Set OperatorToken")]
     public static partial void OperatorMissing(this ILogger logger);
 
-    [LoggerMessage(1120, LogLevel.Debug, "Connection {ConnectionId}: opened by \"{ClientName}\"")]
-    public static partial void WireOpened(this ILogger logger, string connectionId, string clientName);
+    [LoggerMessage(1120, LogLevel.Debug, "Connection {ConnectionId}: opened by \"{ClientName}\" (release {Release})")]
+    public static partial void WireOpened(this ILogger logger, string connectionId, string clientName, string release);
 
     [LoggerMessage(1121, LogLevel.Debug, "Connection {ConnectionId}: closed")]
     public static partial void WireEnded(this ILogger logger, string connectionId);

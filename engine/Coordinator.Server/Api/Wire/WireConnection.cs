@@ -132,13 +132,13 @@ internal sealed class WireConnection : IDisposable
 
         if (ResourceName.LabelProblem(frame.Hello.ClientName) is { } problem)
             return new FramingError(ErrorCode.InvalidRequest, $"The client name is invalid: {problem}");
-        _settings.Logger.WireOpened(_id, frame.Hello.ClientName);
+        string release = ReleaseNumber.Describe(frame.Hello.Release);
+        _settings.Logger.WireOpened(_id, frame.Hello.ClientName, release);
         if (_caller.IsApplication)
             _caller.Client = frame.Hello.ClientName;
         // This connection has passed the same authentication as /v1/status, which also names the databases.
-        Welcome welcome = _settings.Gateway.Gateways.FirstOrDefault(group => !group.IsReady)?.FindOutage() is { } outage
-            ? new Welcome(_settings.Welcome) { Outage = outage }
-            : _settings.Welcome;
+        string outage = _settings.Gateway.Gateways.FirstOrDefault(group => !group.IsReady)?.FindOutage() ?? "";
+        Welcome welcome = new(_settings.Welcome) { Outage = outage, Release = ReleaseNumber.Current };
         _outbox.Send(new ServerFrame { CorrelationId = frame.CorrelationId, Welcome = welcome });
         return null;
     }

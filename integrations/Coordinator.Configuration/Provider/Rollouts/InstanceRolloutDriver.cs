@@ -320,8 +320,7 @@ internal sealed class InstanceRolloutDriver
     private async Task FollowAsync(CancellationToken stopping)
     {
         ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
-        // Wait until the cluster has accepted a report, which shows that it supports rollouts. A cluster of an earlier
-        // version would treat the rollout keys as ordinary keys that this application has no permission to read.
+        // Wait until the cluster has accepted a report, which shows that this application can take part in rollouts.
         await Reporter.WhenAccepted.WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stopping.IsCancellationRequested)
         {

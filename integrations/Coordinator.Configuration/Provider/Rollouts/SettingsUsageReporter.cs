@@ -8,7 +8,7 @@ namespace Coordinator.Configuration.Provider;
 /// <remarks>
 /// A report is sent immediately if a rollout is waiting for it. Other reports are delayed by a random jitter, so that
 /// thousands of instances do not report at once. The application never waits for a report. The application is also
-/// unaffected if the cluster rejects reports, which clusters of earlier versions do.
+/// unaffected if the cluster rejects reports.
 /// </remarks>
 /// <param name="describe">Creates the current report.</param>
 [SuppressMessage("Reliability", "CA1001", Justification = "The semaphores' wait handles are not used.")]
@@ -138,7 +138,7 @@ internal sealed class SettingsUsageReporter(CoordinatorConfiguration configurati
 
     private static TimeSpan RetryDelayAfter(Exception failure) => (failure as CoordinatorException)?.Code switch
     {
-        ErrorCode.MemberNotUpgraded or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated => RejectedRetryDelay,
+        ErrorCode.PermissionDenied or ErrorCode.Unauthenticated => RejectedRetryDelay,
         ErrorCode.SpansGroups or ErrorCode.InvalidRequest or ErrorCode.PeerChangeRefused => UnsupportedRetryDelay,
         _ => Retry,
     };

@@ -60,10 +60,7 @@ internal sealed class JobSchedule
     /// <summary>
     /// Parses the schedule of a crontab entry. As in cron, a day must match only one of two restricted day fields.
     /// </summary>
-    /// <remarks>
-    /// <see cref="Text"/> does not show this rule. Machines with an older version of coordctl therefore keep running
-    /// the job, on the days that match both fields.
-    /// </remarks>
+    /// <remarks><see cref="Text"/> does not show this rule.</remarks>
     /// <param name="timeZone">The time zone that the user specified, or <see langword="null"/>.</param>
     /// <param name="machineZone">The time zone to use if the user specified none.</param>
     public static JobSchedule ParseCrontab(string schedule, string? timeZone, string machineZone, string job) =>

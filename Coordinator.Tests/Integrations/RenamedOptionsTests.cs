@@ -1,0 +1,35 @@
+using Coordinator.Client;
+using Coordinator.Client.Settings;
+using Coordinator.Configuration;
+using Coordinator.Hosting;
+using Coordinator.InApplication;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Coordinator.Tests.Integrations;
+
+/// <summary>Tests that the old name of a renamed option is an error that names the new option.</summary>
+public sealed class RenamedOptionsTests
+{
+    [Theory]
+    [InlineData("OpenRequestsMax", "MaxOpenRequests")]
+    [InlineData("refusesdeadlocks", "RejectDeadlocks")]
+    [InlineData("RetryDelayMax", "MaxRetryDelay")]
+    [InlineData("CopyFile", "CacheFile")]
+    [InlineData("LookInterval", "PollInterval")]
+    [InlineData("WitnessFolder", "DurabilityMarkerFolder")]
+    public void Every_binder_rejects_an_old_name(string oldName, string newName)
+    {
+        IConfigurationRoot configuration = new ConfigurationBuilder().AddCommandLine([$"Coordinator:{oldName}=5"]).Build();
+        IConfigurationSection section = configuration.GetSection("Coordinator");
+        string expected = $"Coordinator:{oldName} is no longer supported, because the option was renamed. Use {newName} instead.";
+
+        Assert.Equal([expected], OptionsBinder.BindClient(section, new CoordinatorClientOptions(), configuration));
+        Assert.Equal([expected], OptionsBinder.Bind(section, new LeaderServiceOptions()));
+        AssertRejects(() => new CoordinatorSectionBinder(configuration).BindClient(new()));
+        AssertRejects(() => new CoordinatorSectionBinder(configuration).LogProblems(NullLogger.Instance));
+        AssertRejects(() => new ConfigurationBuilder().AddConfiguration(configuration).AddCoordinator("app/").Build());
+
+        void AssertRejects(Action bind) => Assert.Contains(expected, Assert.ThrowsAny<Exception>(bind).Message, StringComparison.Ordinal);
+    }
+}

@@ -1,1 +1,0 @@
-packaging/trimmed-smoke-test.cs

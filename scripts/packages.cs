@@ -1,1 +1,0 @@
-packaging/smoke-test.cs
