@@ -18,33 +18,25 @@ internal sealed class EarlierVersionBuild
 
     private readonly string _commit;
     private readonly string _folder;
-    private readonly Func<string, Task<string[]>> _prepare;
     private readonly Lazy<Task> _built;
 
     // Evaluated lazily. Waiting for git during static initialization would deadlock, because the thread that runs the
     // continuation would wait for the initialization to finish.
     private readonly Lazy<string?> _obstacle;
 
-    /// <param name="prepare">Adapts the sources in the given folder and returns the arguments for dotnet build.</param>
-    private EarlierVersionBuild(string commit, Func<string, Task<string[]>> prepare)
+    private EarlierVersionBuild(string commit)
     {
         _commit = commit;
         _folder = Path.Combine(RepositoryRoot.Path, "artifacts", "earlier", commit);
-        _prepare = prepare;
         _built = new(BuildIfOutdatedAsync);
         _obstacle = new(() => File.Exists(Marker) ? null : FindObstacle());
     }
-
-    public static EarlierVersionBuild FirstRelease { get; } = new("d1c40026f0cff7a0502a32538fe16d9858c1e132", PrepareFirstReleaseAsync);
 
     /// <summary>
     /// The release that a cluster can be rolled back to until the upgrade is confirmed. Its build includes
     /// <see cref="LoadProgram"/>.
     /// </summary>
-    public static EarlierVersionBuild PreviousRelease { get; } = new("45632c7bc163de9ea25533405ac83c2bea29394b", AddLoadProjectAsync);
-
-    /// <summary>The last release that keeps the Orleans membership in one database, at feature level 11.</summary>
-    public static EarlierVersionBuild BeforeQuorumMembership { get; } = new("1229537c663f05b2e6650f39ddb57653e300ea20", AddLoadProjectAsync);
+    public static EarlierVersionBuild PreviousRelease { get; } = new("45632c7bc163de9ea25533405ac83c2bea29394b");
 
     /// <summary>The reason why the release cannot be built, or null if it can.</summary>
     public string? SkipReason => _obstacle.Value;
@@ -83,14 +75,14 @@ internal sealed class EarlierVersionBuild
         string source = Path.Combine(_folder, "source");
         if (!File.Exists(Marker))
             await ExtractAsync(source);
-        else if (this == FirstRelease || File.GetLastWriteTimeUtc(Marker) > ProgramSources.Max(File.GetLastWriteTimeUtc))
+        else if (File.GetLastWriteTimeUtc(Marker) > ProgramSources.Max(File.GetLastWriteTimeUtc))
             return;
 
         // Do not treat warnings as errors, because a newer compiler may warn about the old code. The shared compiler
         // server stays enabled, because it is already running.
         await RunAsync(
         [
-            "dotnet", "build", .. await _prepare(source), "--verbosity", "quiet", "--nologo", $"-p:ArtifactsPath={Output}",
+            "dotnet", "build", await AddLoadProjectAsync(source), "--verbosity", "quiet", "--nologo", $"-p:ArtifactsPath={Output}",
             "-p:TreatWarningsAsErrors=false", "-p:RunAnalyzers=false", "-nodeReuse:false",
         ]);
         await File.WriteAllTextAsync(Marker, _commit);
@@ -107,21 +99,11 @@ internal sealed class EarlierVersionBuild
         File.Delete(archive);
     }
 
-    private static async Task<string[]> PrepareFirstReleaseAsync(string source)
-    {
-        // The first release pins a package to exactly version 10.0.0, but the Orleans host's packages need a later
-        // version, so relax the constraint.
-        string packages = Path.Combine(source, "Directory.Packages.props");
-        await File.WriteAllTextAsync(
-            packages, (await File.ReadAllTextAsync(packages)).Replace("[10.0.0]", "10.0.0", StringComparison.Ordinal));
-        return [Path.Combine(source, "Coordinator.Silo"), "-p:Orleans=true"];
-    }
-
     /// <summary>
     /// Adds a project that compiles the test programs to the release's sources. The project references the
     /// server, so one build produces the server, the client and the application instance.
     /// </summary>
-    private static async Task<string[]> AddLoadProjectAsync(string source)
+    private static async Task<string> AddLoadProjectAsync(string source)
     {
         string project = Directory.CreateDirectory(Path.Combine(source, LoadProject)).FullName;
         await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), """
@@ -142,7 +124,7 @@ internal sealed class EarlierVersionBuild
               </ItemGroup>
             </Project>
             """);
-        return [project];
+        return project;
     }
 
     private string? FindObstacle()

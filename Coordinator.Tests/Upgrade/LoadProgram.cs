@@ -2,6 +2,8 @@ using System.Diagnostics;
 using System.Globalization;
 using Coordinator.Client;
 using Coordinator.InApplication;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -26,32 +28,46 @@ internal sealed class LoadProgram(CoordinatorClient client, string id, bool poll
     /// <summary>Runs the application.</summary>
     /// <param name="args">
     /// <c>ID client URL...</c>, <c>ID polling-client URL...</c>, or <c>ID instance CONNECTION_STRING CONNECTIONS
-    /// DATA_FOLDER</c>. A polling client waits at most 2 s at a time for leadership.
+    /// DATA_FOLDER URL</c>. A polling client waits at most 2 s at a time for leadership.
     /// </param>
     public static async Task RunAsync(string[] args)
     {
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Logging.AddConsole(options => options.LogToStandardErrorThreshold = LogLevel.Trace);
-        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = options.RequestTimeout = Timeout);
-        if (args is [_, "instance", var database, var connections, var folder])
-        {
-            builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", database)]);
-            builder.AddCoordinator("shop", options => (options.Connections, options.DataFolder) = (Enum.Parse<InstanceConnections>(connections), folder));
-        }
-        else
-        {
-            builder.Services.AddSingleton(services => new CoordinatorClient(new CoordinatorClientOptions
-            {
-                Endpoints = args[2..],
-                SessionTtl = Timeout,
-                RequestTimeout = Timeout,
-                LoggerFactory = services.GetRequiredService<ILoggerFactory>(),
-            }));
-        }
-        using IHost host = builder.Build();
+        using IHost host = args is [_, "instance", var database, var connections, var folder, var url]
+            ? BuildInstance(database, Enum.Parse<InstanceConnections>(connections), folder, url)
+            : BuildClient(args[2..]);
         await host.StartAsync();
         await new LoadProgram(host.Services.GetRequiredService<CoordinatorClient>(), args[0], args[1] == "polling-client").RunAsync();
         await host.StopAsync();
+    }
+
+    private static WebApplication BuildInstance(string database, InstanceConnections connections, string folder, string url)
+    {
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseKestrelCore();
+        builder.Logging.AddFilter("Microsoft.AspNetCore", LogLevel.Warning).AddConsole(options => options.LogToStandardErrorThreshold = LogLevel.Trace);
+        builder.Services.AddRouting().AddAuthorization();
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = options.RequestTimeout = Timeout);
+        builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", database)]);
+        builder.AddCoordinator("shop", options => (options.Connections, options.DataFolder) = (connections, folder));
+
+        WebApplication app = builder.Build();
+        app.Urls.Add(url);
+        app.MapCoordinator().AllowAnonymous();
+        return app;
+    }
+
+    private static IHost BuildClient(string[] urls)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Logging.AddConsole(options => options.LogToStandardErrorThreshold = LogLevel.Trace);
+        builder.Services.AddSingleton(services => new CoordinatorClient(new CoordinatorClientOptions
+        {
+            Endpoints = urls,
+            SessionTtl = Timeout,
+            RequestTimeout = Timeout,
+            LoggerFactory = services.GetRequiredService<ILoggerFactory>(),
+        }));
+        return builder.Build();
     }
 
     private async Task RunAsync()

@@ -11,9 +11,6 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
     private readonly List<LoadProcess> _running = [];
     private bool _isChecked;
 
-    /// <summary>The running processes, oldest first.</summary>
-    public IReadOnlyList<LoadProcess> Running => _running;
-
     public LoadProcess Start(bool isPrevious, params string[] args)
     {
         LoadProcess process = new($"{(isPrevious ? "old" : "new")}-{_all.Count}", isPrevious ? previousAssembly : typeof(LoadProgram).Assembly.Location, args);
@@ -35,10 +32,10 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
     /// Whether the servers run the previous release. That release reports <c>CanGoBack</c> as false, because there the
     /// property describes a rollback to an even earlier release.
     /// </param>
-    public async Task AssertUnconfirmedAsync(bool isPrevious, int previousLevel = FeatureLevels.KnownBefore)
+    public async Task AssertUnconfirmedAsync(bool isPrevious)
     {
         (int level, _, bool canGoBack) = await _running[^1].RunAsync("describe");
-        Assert.Equal((previousLevel, !isPrevious), (level, canGoBack));
+        Assert.Equal((FeatureLevels.KnownBefore, !isPrevious), (level, canGoBack));
     }
 
     public async Task ConfirmUpgradeAsync()

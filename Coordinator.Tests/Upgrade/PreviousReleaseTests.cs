@@ -1,5 +1,6 @@
+using System.Text.Json;
+using Coordinator.Client;
 using Coordinator.InApplication;
-using Coordinator.Replica.State;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Postgres;
@@ -34,7 +35,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
                 await cluster.Silo(silo).StopAsync();
                 cluster.Start(silo);
                 await cluster.AwaitAllAsync();
-                await RollingUpgradeTests.LeadAsync(cluster, silo);
+                await LeadAsync(cluster, silo);
             });
         }
         finally
@@ -74,13 +75,25 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     }
 
     [UpgradeFact]
-    public Task Orleans_servers_with_a_database_per_peer_upgrade_and_roll_back_under_load() =>
-        ReplaceServersWithOwnDatabasesAsync(EarlierVersionBuild.PreviousRelease, FeatureLevels.KnownBefore);
-
-    [UpgradeFact]
-    [Trait("Category", "Extended")]
-    public Task Orleans_servers_with_a_database_per_peer_move_their_membership_only_after_the_confirmation() =>
-        ReplaceServersWithOwnDatabasesAsync(EarlierVersionBuild.BeforeQuorumMembership, FeatureLevels.QuorumMembership - 1);
+    public async Task Orleans_servers_with_a_database_per_peer_upgrade_and_roll_back_under_load()
+    {
+        RunningCluster cluster = new() { IsOrleans = true, ProgramFolder = await EarlierVersionBuild.PreviousRelease.FolderAsync() };
+        try
+        {
+            await cluster.InitializeAsync();
+            await ReplaceServersAsync("client", cluster.Urls, async (silo, program) =>
+            {
+                cluster.ProgramFolder = program;
+                await cluster.Silo(silo).StopAsync();
+                cluster.Start(silo);
+                await cluster.AwaitAllAsync();
+            });
+        }
+        finally
+        {
+            await cluster.DisposeAsync();
+        }
+    }
 
     [UpgradeFact]
     public Task Directly_connected_application_instances_upgrade_and_roll_back_under_load() => ReplaceInstancesAsync(InstanceConnections.Direct);
@@ -90,42 +103,28 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     public Task Application_instances_connected_through_the_database_upgrade_and_roll_back_under_load() =>
         ReplaceInstancesAsync(InstanceConnections.ThroughDatabase);
 
-    private async Task ReplaceServersWithOwnDatabasesAsync(EarlierVersionBuild release, int level)
+    /// <summary>
+    /// Makes the restarted silo the leader, so that each version is tested as the leader while the followers run the
+    /// other version.
+    /// </summary>
+    private static async Task LeadAsync(RunningCluster cluster, int silo)
     {
-        RunningCluster cluster = new() { IsOrleans = true, ProgramFolder = await release.FolderAsync() };
-        bool hasMoved = false;
-        try
-        {
-            await cluster.InitializeAsync();
-            await ReplaceServersAsync("client", cluster.Urls, ReplaceAsync, release, level);
-            await UntilAsync(HasMoved, "the membership has moved");
-        }
-        finally
-        {
-            await cluster.DisposeAsync();
-        }
-
-        async Task ReplaceAsync(int silo, string program)
-        {
-            cluster.ProgramFolder = program;
-            await cluster.Silo(silo).StopAsync();
-            Assert.False(HasMoved() && program != SiloProcess.ProgramFolder && level < FeatureLevels.QuorumMembership);
-            cluster.Start(silo);
-            await cluster.AwaitAllAsync();
-        }
-
-        bool HasMoved() =>
-            hasMoved |= RunningCluster.All.Any(silo => cluster.Silo(silo).Output.Contains("membership is now stored", StringComparison.Ordinal));
+        if (await cluster.LeaderAsync(silo) == silo)
+            return;
+        JsonElement peer = RunningCluster.Peers(await cluster.StatusAsync(silo))
+            .Single(peer => peer.GetProperty("silo").GetString() == RunningCluster.IdOf(silo));
+        await using CoordinatorClient client = cluster.Client(silo);
+        await client.Cluster.TransferLeadershipAsync(peer.GetProperty("peer").GetInt64());
+        Assert.Equal(silo, await cluster.LeaderAsync(silo));
     }
 
     /// <summary>Upgrades and rolls back all servers under load, and then confirms the upgrade.</summary>
     /// <param name="replace">
     /// Restarts a server with the build in the given folder, and waits until all servers are running again.
     /// </param>
-    private async Task ReplaceServersAsync(
-        string client, string[] urls, Func<int, string, Task> replace, EarlierVersionBuild? release = null, int level = FeatureLevels.KnownBefore)
+    private async Task ReplaceServersAsync(string client, string[] urls, Func<int, string, Task> replace)
     {
-        release ??= EarlierVersionBuild.PreviousRelease;
+        EarlierVersionBuild release = EarlierVersionBuild.PreviousRelease;
         string previous = await release.FolderAsync();
         using MixedLoad load = new(await release.LoadProgramAsync());
         // The first client wins the leader election. One old and one new client remain waiting candidates until the
@@ -143,7 +142,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
                 await replace(silo, isRollback ? previous : SiloProcess.ProgramFolder);
                 await load.ProgressAsync();
             }
-            await load.AssertUnconfirmedAsync(isPrevious: isRollback, level);
+            await load.AssertUnconfirmedAsync(isPrevious: isRollback);
         }
         await load.ConfirmUpgradeAsync();
         await replace(0, SiloProcess.ProgramFolder);
@@ -152,7 +151,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
 
     private async Task ReplaceInstancesAsync(InstanceConnections connections)
     {
-        const int Instances = 2;
+        const int Instances = 3;
         string previous = await EarlierVersionBuild.PreviousRelease.LoadProgramAsync();
         using TestSiloFolder home = new();
         PostgresServer server = new();
@@ -161,8 +160,14 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
         {
             string[] args = ["instance", server.ConnectionString(await server.CreateDatabaseAsync()), $"{connections}", home.Folder];
             using MixedLoad load = new(previous);
+            Queue<string> addresses = new(Enumerable.Range(0, Instances + 1).Select(_ => $"http://127.0.0.1:{FreePort.Find()}"));
+            Queue<LoadProcess> instances = [];
             for (int i = 0; i < Instances; i++)
-                load.Start(isPrevious: true, args);
+                StartInstance(isPrevious: true);
+            await load.ProgressAsync();
+
+            string[] remote = ["client", .. addresses.Select(address => $"{address}/coordinator")];
+            LoadProcess[] clients = [load.Start(isPrevious: true, remote), load.Start(isPrevious: false, remote)];
             await load.ProgressAsync();
 
             foreach (bool isRollback in PassIsRollback)
@@ -173,13 +178,23 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
             }
             await load.ConfirmUpgradeAsync();
             await ReplaceOldestAsync(isPrevious: false);
+            foreach (LoadProcess client in clients)
+                await load.StopAsync(client);
             output.WriteLine(await load.EndAsync());
+
+            LoadProcess StartInstance(bool isPrevious)
+            {
+                LoadProcess instance = load.Start(isPrevious, [.. args, addresses.Peek()]);
+                addresses.Enqueue(addresses.Dequeue());
+                instances.Enqueue(instance);
+                return instance;
+            }
 
             // As in a rolling deployment, the new instance starts serving requests before the oldest instance stops.
             async Task ReplaceOldestAsync(bool isPrevious)
             {
-                await load.Start(isPrevious, args).ProgressAsync();
-                await load.StopAsync(load.Running[0]);
+                await StartInstance(isPrevious).ProgressAsync();
+                await load.StopAsync(instances.Dequeue());
                 await load.ProgressAsync();
             }
         }

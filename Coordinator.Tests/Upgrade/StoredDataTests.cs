@@ -1,0 +1,100 @@
+using Coordinator.Tests.EndToEnd;
+using Coordinator.Tests.Upgrade.Fixtures;
+using Xunit.Abstractions;
+
+namespace Coordinator.Tests.Upgrade;
+
+/// <summary>Verifies that this build opens the data of every release completely, and can continue to use it.</summary>
+[Trait("Category", "Long")]
+public abstract class StoredDataTests(ITestOutputHelper output)
+{
+    private const int SchemaOfMinimumLevel = 8;
+
+    private static TheoryData<string> Fixtures(Func<string, bool> filter) => [.. StoredFixture.Names.Where(filter)];
+
+    private static bool IsNewCluster(string fixture) => !fixture.Contains("-on-", StringComparison.Ordinal);
+
+    private static bool IsServer(string fixture) => fixture.StartsWith("server-", StringComparison.Ordinal);
+
+    private static bool IsApplication(string fixture) => fixture.StartsWith("application-", StringComparison.Ordinal);
+
+    private FixtureCluster CreateCluster(string fixture) => new(fixture, output);
+
+    private async Task OpenUseAndRestoreAsync(string fixture)
+    {
+        await using FixtureCluster cluster = CreateCluster(fixture);
+        await cluster.LoadAsync();
+
+        await cluster.StartAsync();
+        await FixtureAssert.IsUnconfirmedAsync(cluster.Fixture, cluster.Urls[0]);
+        foreach (string url in cluster.Urls)
+            await FixtureAssert.HasAllDataAsync(cluster.Fixture, url);
+        long token = await FixtureAssert.PassesLockToWaiterAsync(cluster.Urls[0]);
+        await cluster.StopAsync();
+
+        await cluster.StartAsync();
+        await FixtureAssert.IsUnconfirmedAsync(cluster.Fixture, cluster.Urls[0]);
+        foreach (FixtureDatabase database in cluster.PeerDatabases)
+            Assert.Equal(SchemaOfMinimumLevel, await database.QueryAsync("SELECT max(version)::bigint FROM coordinator.schema_version"));
+        await FixtureAssert.WaiterHoldsLockAsync(cluster.Urls[0], token);
+        await FixtureAssert.HasAllDataButLocksAsync(cluster.Fixture, cluster.Urls[0]);
+        await cluster.StopAsync();
+
+        await FixtureAssert.HasRestoredDataAsync(cluster.Fixture, await cluster.RestoreBackupAsync());
+    }
+
+    public sealed class Servers(ITestOutputHelper output) : StoredDataTests(output)
+    {
+        public static TheoryData<string> All => Fixtures(IsServer);
+
+        [Theory]
+        [MemberData(nameof(All))]
+        public Task Data_opens_and_stays_usable(string fixture) => OpenUseAndRestoreAsync(fixture);
+    }
+
+    public sealed class Applications(ITestOutputHelper output) : StoredDataTests(output)
+    {
+        public static TheoryData<string> All => Fixtures(IsApplication);
+
+        [Theory]
+        [MemberData(nameof(All))]
+        public Task Data_opens_and_stays_usable(string fixture) => OpenUseAndRestoreAsync(fixture);
+    }
+
+    public sealed class Clusters(ITestOutputHelper output) : StoredDataTests(output)
+    {
+        public static TheoryData<string> All => Fixtures(fixture => !IsServer(fixture) && !IsApplication(fixture));
+
+        [Theory]
+        [MemberData(nameof(All))]
+        public Task Data_opens_and_stays_usable(string fixture) => OpenUseAndRestoreAsync(fixture);
+    }
+
+    [Collection(SiloProcesses.Name)]
+    [Trait("Category", "Processes")]
+    public sealed class Processes(ITestOutputHelper output) : StoredDataTests(output)
+    {
+        public static TheoryData<string> OnePerRelease => Fixtures(fixture => IsServer(fixture) && IsNewCluster(fixture));
+
+        [Theory]
+        [MemberData(nameof(OnePerRelease))]
+        public Task Server_starts_on_the_data_directory_of_a_release(string fixture) => StartAsync(fixture);
+
+        [Fact]
+        public Task Embedded_host_starts_on_the_data_directory_of_the_first_release() => StartAsync("server-03", "--Coordinator:Host", "Embedded");
+
+        private async Task StartAsync(string fixture, params string[] args)
+        {
+            await using FixtureCluster cluster = CreateCluster(fixture);
+            await cluster.LoadAsync();
+            await cluster.Databases["a"].StopAsync();
+
+            SiloProcess server = cluster.StartProcess("a", program: null, args);
+            await server.ReadyAsync();
+
+            await FixtureAssert.HasAllDataAsync(cluster.Fixture, cluster.Urls[0]);
+            await FixtureAssert.PassesLockToWaiterAsync(cluster.Urls[0]);
+            await server.StopAsync();
+        }
+    }
+}
