@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
@@ -70,10 +69,6 @@ public sealed record OrleansGroupOptions
     public int Peers { get; init; } = 3;
 
     public ReplicaOptions Replica { get; init; } = new() { QuiesceElections = 2 };
-
-    /// <summary>The earlier name of <see cref="DurabilityMarkerFolder"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public string? WitnessFolder { get => DurabilityMarkerFolder; init => DurabilityMarkerFolder = value; }
 
     /// <summary>
     /// Gets the directory for the durability marker files, which detect a rollback of a database, or
@@ -147,10 +142,6 @@ public sealed record OrleansGroupOptions
     /// database, lost peers are always replaced immediately.
     /// </summary>
     public TimeSpan? ReplaceLostPeersAfter { get; init; }
-
-    /// <summary>The earlier name of <see cref="PollInterval"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan LookInterval { get => PollInterval; init => PollInterval = value; }
 
     /// <summary>
     /// Gets the interval at which a silo polls the other silos for changes and activates peers that are not active

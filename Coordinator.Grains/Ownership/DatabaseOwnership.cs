@@ -12,8 +12,8 @@ namespace Coordinator.Grains;
 /// a silo activates no peer while it sees another cluster at work.
 /// </summary>
 /// <remarks>
-/// An application's silos renew claims. Dedicated silos and earlier versions write none, and are found in the peer
-/// directory. A wrong decision costs only availability, because the epoch fences the peers (safety rule 2).
+/// An application's silos renew claims. Dedicated silos write none, and are found in the peer directory.
+/// A wrong decision costs only availability, because the epoch fences the peers (safety rule 2).
 /// </remarks>
 internal sealed class DatabaseOwnership(DatabaseOwnershipTable table, OrleansGroupOptions options, ISiloStatusOracle silos, ILogger log)
 {

@@ -49,7 +49,7 @@ internal sealed class DatabaseOwnershipTable(ConnectionSource tables, string clu
         ? ExecuteAsync($"DELETE FROM {Table} WHERE {OwnClaim} AND version = $3", user.Cluster, user.Silo, heartbeat)
         : ExecuteAsync("DELETE FROM coordinator_orleans.activation WHERE cluster = $1 AND silo = $2", user.Cluster, user.Silo);
 
-    /// <summary>Returns whether a claim was renewed recently. Earlier versions do not record that time.</summary>
+    /// <summary>Returns whether a claim was renewed recently.</summary>
     public async Task<bool> WasRenewedWithinAsync(DatabaseUsageClaim claim, TimeSpan time) => await ExecuteAsync(
         $"SELECT key_text FROM {Table} WHERE {OwnClaim} AND payload > {TimeSql("now() - $3")}", claim.Cluster, claim.Silo, time) is not null;
 

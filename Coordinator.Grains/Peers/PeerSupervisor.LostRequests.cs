@@ -17,8 +17,7 @@ internal sealed partial class PeerSupervisor
     }
 
     /// <summary>
-    /// Returns the requests that are pending on other silos, or <see langword="null"/> if a silo did not respond or
-    /// runs an older version without this query.
+    /// Returns the requests that are pending on other silos, or <see langword="null"/> if a silo did not respond.
     /// </summary>
     private async Task<long[]?> FindOpenAsync(long[] numbers, CancellationToken stopping)
     {

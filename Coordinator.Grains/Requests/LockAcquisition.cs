@@ -168,8 +168,7 @@ internal sealed class LockAcquisition
     }
 
     /// <summary>
-    /// Checks a grant that the acquire did not renew. The grant has ended a wait or was released by force, or the
-    /// group's feature level has no provisional sessions.
+    /// Checks a grant that the acquire did not renew. The grant has ended a wait or was released by force.
     /// </summary>
     private async Task<LockGrant?> VerifyAsync(LockGrant grant)
     {

@@ -9,8 +9,7 @@ namespace Coordinator.Grains;
 /// this information before they place a peer on this silo or trust the data that this silo writes.
 /// </summary>
 internal sealed class LocalSiloCapabilityReporter(
-    OrleansGroupOptions options, ClusterIdentity cluster, PeerDatabases databases, PeerActivationBackoff tombstones, DrainSignal drain,
-    PeerStorageLocations locations)
+    OrleansGroupOptions options, ClusterIdentity cluster, PeerDatabases databases, PeerActivationBackoff tombstones, DrainSignal drain)
 {
     /// <summary>The ID of the key with which this silo encrypts secret values, or 0 if there is none.</summary>
     public Func<uint> SecretKey { get; set; } = () => 0;
@@ -28,9 +27,6 @@ internal sealed class LocalSiloCapabilityReporter(
         facts.LocalDatabases.Add(databases.FindLocal());
         facts.Avoid.Add(tombstones.GetBlocked().Select(key => PeerStorageLocations.KeyOf(key.Group, key.Peer)));
         facts.Draining = drain.IsDraining && facts.Avoid.Count == 0;
-        // Earlier versions ignore the flag, and would choose this instance as the primary during a rollback.
-        if (facts.Draining && options.IsApplicationInstance)
-            facts.Avoid.Add(locations.Keys.Select(key => PeerStorageLocations.KeyOf(key.Group, key.Peer)));
     }
 
     /// <summary>Returns the limits, or null until this silo has found its cluster.</summary>

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Stores a member's heartbeat timeout after its name, as in <c>web-1#3000</c>. Earlier versions only display the name,
-/// so the timeout needs no schema change.
+/// Stores a member's heartbeat timeout after its name, as in <c>web-1#3000</c>. The membership table has no column
+/// for the timeout.
 /// </summary>
 internal static class SiloNameTimeoutCodec
 {

@@ -7,8 +7,7 @@ namespace Coordinator.Grains;
 
 /// <summary>
 /// Starts Orleans' ADO.NET grain storage on first use. The provider queries its database when it starts, which would
-/// otherwise prevent the silo from starting without that database. An application instance uses the provider only if
-/// an instance of an earlier version stores the group catalog.
+/// otherwise prevent the silo from starting without that database.
 /// </summary>
 internal sealed class DeferredGrainStorage(IServiceProvider services, string name) : IGrainStorage
 {

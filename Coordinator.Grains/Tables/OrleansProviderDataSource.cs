@@ -12,7 +12,7 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>
 /// Qualified names cannot replace the search path here. The providers have a fixed query for the table of query texts,
-/// and a silo of an earlier version overwrites those texts when it starts.
+/// and every silo overwrites those texts with its own when it starts.
 /// </remarks>
 /// <param name="tables">The source of the connections, which the caller owns.</param>
 internal sealed class OrleansProviderDataSource(ConnectionSource tables) : DbDataSource

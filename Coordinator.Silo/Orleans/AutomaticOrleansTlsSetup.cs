@@ -11,8 +11,8 @@ namespace Coordinator.Silo.Orleans;
 /// Secures the Orleans connections of a new cluster with automatically generated keys
 /// (<see cref="SiloTlsCertificateManager"/>). The keys are used if the Orleans ports would otherwise be open to the
 /// network without the operator's consent. The first server decides for the whole cluster and stores the decision in
-/// the database. An existing cluster stays unencrypted, because some members may run an earlier version without this
-/// feature.
+/// the database. An existing cluster stays unencrypted, because its running members could not reach a server that
+/// requires TLS.
 /// </summary>
 internal static class AutomaticOrleansTlsSetup
 {

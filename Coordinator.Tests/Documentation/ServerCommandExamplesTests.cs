@@ -30,11 +30,10 @@ public sealed partial class ServerCommandExamplesTests
 
     private static void Check(string command)
     {
-        string[] words = CommandExamplesTests.WordsOf(command);
-        CommandLine.Check(words);
+        string[] settings = CommandLine.Parse(CommandExamplesTests.WordsOf(command));
         try
         {
-            OptionsReader.Read(new ConfigurationBuilder().AddCommandLine(words, CommandLine.ShortNames).Build());
+            OptionsReader.Read(new ConfigurationBuilder().AddCommandLine(settings).Build());
         }
         catch (StartupException e) when (!e.Message.Contains("is not a known option", StringComparison.Ordinal))
         {

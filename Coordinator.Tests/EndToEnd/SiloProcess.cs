@@ -204,7 +204,7 @@ internal sealed class SiloProcess : IAsyncDisposable
         SignalGroup(signal);
         int code = await ExitAsync();
         string exited = $"The server exited with code {code}. Output:\n{Output}";
-        Assert.True((SiloExit)code is SiloExit.Stopped or SiloExit.Forced or SiloExit.DeclaredDead, exited);
+        Assert.True((SiloExit)code is SiloExit.Stopped or SiloExit.Forced, exited);
         // If the machine stalled, the server's shutdown timeout may have expired.
         bool isExcused = code == (int)SiloExit.Forced && stall.Longest > TimeSpan.FromSeconds(1);
         TimingAssert.True(code == 0 || isExcused, exited);
@@ -216,14 +216,7 @@ internal sealed class SiloProcess : IAsyncDisposable
     /// <summary>Sends SIGKILL to the server process only. Its PostgreSQL keeps running.</summary>
     public async Task KillAsync()
     {
-        try
-        {
-            Signal(UnixSignal.Kill);
-        }
-        catch (InvalidOperationException) when (HasExited && ExitCode == (int)SiloExit.DeclaredDead)
-        {
-            // The other silos had already declared this silo dead, and it has exited.
-        }
+        Signal(UnixSignal.Kill);
         await ExitAsync();
     }
 

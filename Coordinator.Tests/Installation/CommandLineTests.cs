@@ -8,10 +8,28 @@ namespace Coordinator.Tests.Installation;
 public sealed class CommandLineTests
 {
     [Theory]
-    [InlineData("--listen", "http://127.0.0.1:1")]
-    [InlineData("--data=./x")]
-    [InlineData("--Coordinator:Peers", "3", "--Logging:LogLevel:Default=Debug")]
-    public void Known_options_are_accepted(params string[] args) => CommandLine.Check(args);
+    [InlineData("")]
+    [InlineData("Coordinator:Listen=http://127.0.0.1:1", "--listen", "http://127.0.0.1:1")]
+    [InlineData("Coordinator:DataFolder=./x", "--data=./x")]
+    [InlineData("Coordinator:Peers=3|Logging:LogLevel:Default=Debug", "--Coordinator:Peers", "3", "--Logging:LogLevel:Default=Debug")]
+    [InlineData("ConnectionStrings:X=Host=a:1;Password=b c", "--ConnectionStrings:X", "Host=a:1;Password=b c")]
+    [InlineData("Coordinator:DataFolder=a|coordinator:datafolder=b|Coordinator:DataFolder=c", "--data", "a", "--coordinator:datafolder=b", "--DATA", "c")]
+    [InlineData("Coordinator:DataFolder=|Coordinator:Join=|Coordinator:A=", "--data=", "--join", "", "--Coordinator:A", "")]
+    public void Options_become_settings_in_their_order(string settings, params string[] args) =>
+        Assert.Equal(settings, string.Join('|', CommandLine.Parse(args)));
+
+    [Theory]
+    [InlineData("@file")]
+    [InlineData("-1")]
+    [InlineData("--")]
+    [InlineData("--listen")]
+    [InlineData("--listen=x")]
+    [InlineData("--Coordinator:Peers")]
+    [InlineData("[a]")]
+    [InlineData(" \"a\" ")]
+    [InlineData("coordinator")]
+    public void A_value_is_kept_verbatim(string value) => Assert.Equal(
+        [$"Coordinator:DataFolder={value}", $"Coordinator:A={value}"], CommandLine.Parse(["--data", value, "--Coordinator:A", value]));
 
     [Theory]
     [InlineData("--ConnectionString:Coordinator=Host=db;Password=SECRET")]
@@ -31,7 +49,7 @@ public sealed class CommandLineTests
         {
             if (OperatorCommands.Knows(args))
                 await OperatorCommands.RunAsync(args, CancellationToken.None);
-            CommandLine.Check(args);
+            CommandLine.Parse(args);
         });
         Assert.Matches("is not a valid (command|argument)|is not recognized|Unknown argument", rejection.Message);
         Assert.DoesNotContain("SECRET", rejection.Message, StringComparison.Ordinal);
@@ -47,6 +65,7 @@ public sealed class CommandLineTests
     [InlineData("snapshot save FILE", "snapshot", "save", "--al")]
     [InlineData("snapshot save FILE", "snapshot", "save", "file", "--url")]
     [InlineData("snapshot save FILE", "recover", "plan", "--data", "folder", "--data")]
+    [InlineData("--url cannot be combined with \"--data a\"", "health", "live", "--url=http://127.0.0.1:1", "--data", "a")]
     [InlineData("snapshot save FILE", "certificates", "--help")]
     public async Task An_invalid_operator_command_is_rejected_with_its_reason(string reason, params string[] args)
     {
@@ -60,7 +79,7 @@ public sealed class CommandLineTests
     [InlineData("b.json", "--config", "a.json", "--CONFIG=b.json")]
     [InlineData(null, "--data", "--config", "--listen", "x")]
     public void The_last_config_argument_determines_the_configuration_file(string? file, params string[] args) =>
-        Assert.Equal(file, CommandLine.FindConfigFile(args));
+        Assert.Equal(file, CommandLine.FindConfigFile(CommandLine.Parse(args)));
 
     [Fact]
     public void An_empty_config_argument_is_rejected() =>
@@ -78,10 +97,22 @@ public sealed class CommandLineTests
     }
 
     [Theory]
-    [InlineData("--lisen", "x")]
-    [InlineData("data")]
-    [InlineData("--data")]
-    [InlineData("--Coordinatr:Peers", "3")]
-    public void Arguments_that_would_be_silently_ignored_are_rejected(params string[] args) =>
-        Assert.Equal(ExitCode.BadOptions, Assert.Throws<StartupException>(() => CommandLine.Check(args)).ExitCode);
+    [InlineData("\"--lisen\"", "--lisen", "x")]
+    [InlineData("\"data\"", "data")]
+    [InlineData("\"b\"", "--data", "a", "b")]
+    [InlineData("--data requires a value", "--data", "a", "--data")]
+    [InlineData("--Coordinator:Peers requires a value", "--Coordinator:Peers")]
+    [InlineData("\"--Coordinatr:Peers\"", "--Coordinatr:Peers", "3")]
+    [InlineData("\"--ConnectionStrings\"", "--ConnectionStrings", "Host=db")]
+    [InlineData("\"--setting\"", "--setting=A=1")]
+    [InlineData("\"--restore:File\"", "--restore:File=a")]
+    [InlineData("\"--\"", "--", "--data", "a")]
+    [InlineData("\"[a]\"", "[a]")]
+    public void An_argument_that_would_be_ignored_is_rejected_by_name(string named, params string[] args)
+    {
+        StartupException rejection = Assert.Throws<StartupException>(() => CommandLine.Parse(args));
+
+        Assert.Equal(ExitCode.BadOptions, rejection.ExitCode);
+        Assert.Contains(named, rejection.Message, StringComparison.Ordinal);
+    }
 }

@@ -90,23 +90,8 @@ public sealed class LinkHandshakeTests
         Assert.Equal((LinkRefusal.WrongSecret, true), (verdict!.Refusal, verdict.Proof.IsEmpty));
     }
 
-    [Theory]
-    [InlineData(Secret, Secret + "\r", "server a has the secret with a trailing carriage return", "b has it with nothing around it")]
-    [InlineData(Secret + "\n", "\"" + Secret + "\"", "with double quotes around it", "b has it with a trailing line break")]
-    [InlineData("two\r\nlines of a secret", "two\nlines of a secret", "with different line breaks inside it", "nothing around it")]
-    public async Task Secrets_that_differ_only_in_quotes_or_line_endings_are_rejected_with_an_explanation(string own, string callers, params string[] reported)
-    {
-        await using LinkedCluster cluster = new("a", "b");
-        LinkedSilo b = await cluster.StartAsync("b", options => options with { Secret = Encoding.UTF8.GetBytes(own) });
-        using RawLink caller = await RawLink.ConnectAsync(b.Links.Address);
-        (LinkVerdict? verdict, _) = await caller.ShakeHandsAsync(RawLink.Hello(), callers);
-        Assert.Equal(LinkRefusal.WrongSecret, verdict!.Refusal);
-        Assert.All(reported, part => Assert.Contains(part, verdict.Message, StringComparison.Ordinal));
-        Assert.DoesNotContain("secret of the tests", verdict.Message, StringComparison.Ordinal);
-    }
-
     [Fact]
-    public async Task Binary_secrets_are_compared_byte_by_byte_if_both_silos_support_it()
+    public async Task Binary_secrets_are_compared_byte_by_byte()
     {
         string file = Path.GetTempFileName();
         byte[][] contents = [.. new byte[] { 0x80, 0x81 }.Select(first => Enumerable.Repeat((byte)0xFE, 20).Append(first).ToArray())];
@@ -120,11 +105,11 @@ public sealed class LinkHandshakeTests
 
         await using LinkedCluster cluster = new("0", "a", "b", "c");
         LinkedSilo b = await StartAsync("b", secrets[0]), other = await StartAsync("a", secrets[1]);
-        LinkedSilo same = await StartAsync("c", secrets[0]), earlier = await StartAsync("0", secrets[0] with { Exact = default });
+        LinkedSilo same = await StartAsync("c", secrets[0]), text = await StartAsync("0", secrets[0] with { Exact = default });
         await LinkedCluster.UntilLinkedAsync(b, same);
-        await LinkedCluster.UntilLinkedAsync(b, earlier);
+        await UntilAsync(() => b.Logged("The secrets of server 0 and server b differ in bytes that are not valid UTF-8"));
         await UntilAsync(() => b.Logged("The secrets of server a and server b differ in bytes that are not valid UTF-8"));
-        Assert.False(other.IsUp("b"));
+        Assert.False(other.IsUp("b") || text.IsUp("b"));
 
         Task<LinkedSilo> StartAsync(string id, ClusterSecret secret) =>
             cluster.StartAsync(id, options => options with { Secret = secret.Text, ExactSecret = secret.Exact });

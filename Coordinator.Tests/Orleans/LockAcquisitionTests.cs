@@ -1,34 +1,29 @@
 using Coordinator.Contracts;
 using Coordinator.GrainApi;
 using Coordinator.Grains;
-using Coordinator.Raft;
-using Coordinator.Replica.State;
 using Coordinator.Tests.State;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Tests the lock grain's commands on a replicated state, before and after an upgrade is confirmed.</summary>
+/// <summary>Tests the lock grain's commands on a replicated state.</summary>
 public sealed class LockAcquisitionTests
 {
-    private const int EarlierLevel = FeatureLevels.ProvisionalSessions - 1;
     private static readonly LockRequest Request = new(Ttl: TimeSpan.FromMinutes(5)) { Nonce = Guid.AllBitsSet };
 
     [Fact]
     public async Task A_free_lock_takes_two_requests()
     {
-        StateGateway cluster = new(FeatureLevels.Known);
+        StateGateway cluster = new();
 
         Assert.NotNull(await AcquireAsync(cluster, Request));
 
         Assert.Equal(2, cluster.Requests);
     }
 
-    [Theory]
-    [InlineData(EarlierLevel)]
-    [InlineData(FeatureLevels.Known)]
-    public async Task A_retry_finds_the_grant_of_an_earlier_version_but_a_copy_with_another_TTL_does_not(int level)
+    [Fact]
+    public async Task A_retry_finds_its_grant_but_a_copy_with_another_TTL_does_not()
     {
-        StateGateway cluster = new(level);
+        StateGateway cluster = new();
         long session = cluster.Group.Create(300 * StateGroup.Second, Convert.FromHexString("cfad1eb60f3e2b729a382ca5eb27ca48"));
         long token = cluster.Group.Acquire(session, "a", request: 1).Result.Token;
 
@@ -36,14 +31,10 @@ public sealed class LockAcquisitionTests
         Assert.Equal(new LockGrant("a", token, Request.Ttl, session), await AcquireAsync(cluster, Request));
     }
 
-    [Theory]
-    [InlineData(FeatureLevels.Known, 2)]
-    [InlineData(EarlierLevel, 2)]
-    [InlineData(EarlierLevel, 3)]
-    [InlineData(EarlierLevel, 4)]
-    public async Task A_free_lock_is_granted_although_the_first_session_expires_during_the_call(int level, int lateRequest)
+    [Fact]
+    public async Task A_free_lock_is_granted_although_the_first_session_expires_during_the_call()
     {
-        StateGateway cluster = new(level) { LateRequest = lateRequest };
+        StateGateway cluster = new() { LateRequest = 2 };
 
         LockGrant? grant = await AcquireAsync(cluster, Request);
 
@@ -53,9 +44,9 @@ public sealed class LockAcquisitionTests
     private static Task<LockGrant?> AcquireAsync(StateGateway cluster, LockRequest request) =>
         new LockAcquisition(cluster, "a", request).RunAsync(CancellationToken.None);
 
-    private sealed class StateGateway(int level) : IGrainGateway
+    private sealed class StateGateway : IGrainGateway
     {
-        public StateGroup Group { get; } = new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level));
+        public StateGroup Group { get; } = new();
 
         public int Requests { get; private set; }
 

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.WebSockets;
 using Coordinator.Client;
-using Coordinator.Peers.Startup;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Postgres;
 using Npgsql;
@@ -134,7 +133,6 @@ public class OrleansCluster : IAsyncLifetime
     private readonly SiloProcess?[] _silos = new SiloProcess?[Count];
     private readonly List<SiloProcess> _started = [];
     private string _database = "";
-    private int _restarted;
     private int _resumed;
 
     public static IEnumerable<int> All => Enumerable.Range(0, Count);
@@ -144,7 +142,7 @@ public class OrleansCluster : IAsyncLifetime
     /// <summary>
     /// The number of times that silos were unexpectedly declared dead, that is, without a test pausing or killing them.
     /// </summary>
-    internal int Revived => _restarted + _started.Sum(silo => silo.LinesWith(DeclaredDead)) - _resumed;
+    internal int Revived => _started.Sum(silo => silo.LinesWith(DeclaredDead)) - _resumed;
 
     /// <summary>The folder of the executable that is used for subsequent starts.</summary>
     internal string ProgramFolder { get; set; } = SiloProcess.ProgramFolder;
@@ -207,12 +205,8 @@ public class OrleansCluster : IAsyncLifetime
     internal async Task UntilSpreadAsync(int silos)
     {
         await UntilAsync(
-            async () =>
-            {
-                Revive();
-                return await PlacedAsync() is { Count: Count } placed && placed.Values.Distinct().Count() == silos
-                    && placed.Values.All(port => All.Any(silo => _ports[silo].Port == port && IsUp(silo)));
-            },
+            async () => await PlacedAsync() is { Count: Count } placed && placed.Values.Distinct().Count() == silos
+                && placed.Values.All(port => All.Any(silo => _ports[silo].Port == port && IsUp(silo))),
             $"{silos} silos have the peers");
         foreach (int silo in All.Where(IsUp))
             await Silo(silo).ReadyAsync();
@@ -230,11 +224,7 @@ public class OrleansCluster : IAsyncLifetime
 
     /// <summary>Waits until all peers are registered on silos other than the given ones.</summary>
     internal Task UntilElsewhereAsync(params int[] silos) => UntilAsync(
-        async () =>
-        {
-            Revive();
-            return await PlacedAsync() is { Count: Count } placed && !placed.Values.Intersect(silos.Select(silo => _ports[silo].Port)).Any();
-        },
+        async () => await PlacedAsync() is { Count: Count } placed && !placed.Values.Intersect(silos.Select(silo => _ports[silo].Port)).Any(),
         $"no peer is on silo {string.Join(" or ", silos)}");
 
     /// <summary>Returns the epochs of the first group's peers that are not on the given silo.</summary>
@@ -271,19 +261,6 @@ public class OrleansCluster : IAsyncLifetime
     }
 
     private bool IsUp(int silo) => _silos[silo] is { } process && !process.HasExited;
-
-    /// <summary>
-    /// Restarts silos of an earlier release, which exit when declared dead. On a busy machine, a silo can stall long
-    /// enough for that to happen.
-    /// </summary>
-    private void Revive()
-    {
-        foreach (int silo in All.Where(silo => _silos[silo] is { HasExited: true, ExitCode: (int)ExitCode.DeclaredDead }))
-        {
-            Start(silo);
-            _restarted++;
-        }
-    }
 
     /// <summary>
     /// Opens a database connection, retrying until PostgreSQL has a free connection slot. The test server allows 50

@@ -25,7 +25,7 @@ public sealed class SecretSpellingTests
     [InlineData("app/Vault", """{"D":"1"}""")]
     [InlineData("app/Vault", """{"D":"unterminated""")]
     [InlineData("app/@root", """{"vault":{"D":"1"}}""")]
-    public async Task A_spelling_causes_a_warning_at_level_13_and_is_encrypted_from_level_14(string key, string value)
+    public async Task A_spelling_that_was_stored_as_plaintext_is_reported_until_it_is_written_again(string key, string value)
     {
         await using StateMachineGateway group = new(state: CoordinationState.Create(
             StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new Coordinator.Raft.Term(1), featureLevel: 13));
@@ -33,13 +33,12 @@ public sealed class SecretSpellingTests
         foreach (string neighbor in (string[])["a", "app", "app/@rooted", "app/VAULT_", "app/VAULT_A", "app/Vault-1", "app/Vaults/A", "app/vault"])
             group.Log.Put(neighbor, neighbor == "app" ? """{"Color":"red"}""" : "1");
 
-        Assert.Contains("confirm-upgrade", (await silo.SendAsync("PUT", $"/v1/config/{key}", value)).Text, StringComparison.Ordinal);
-        Assert.Matches($"1 secret is stored unencrypted.*{key}.*confirm-upgrade", (await silo.SendAsync("GET", "/v1/status")).Text);
+        group.Log.Put(key, value);
         ConfigRecord plaintext = group.Log.State.Config.Find(key)!;
-        Assert.Equal(value, plaintext.Value.ToStringUtf8());
+        group.Log.Apply(new() { RaiseFeatureLevel = new() { Level = FeatureLevels.Known } });
 
-        group.Log.Apply(new() { RaiseFeatureLevel = new() { Level = 14 } });
-
+        Assert.Matches($"1 secret is stored unencrypted.*{key}.*Write each secret again", (await silo.SendAsync("GET", "/v1/status")).Text);
+        Assert.Equal(value, (await silo.SendAsync("GET", $"/v1/config/{key}")).Text);
         Assert.DoesNotContain("warning", (await silo.SendAsync("PUT", $"/v1/config/{key}", value)).Text, StringComparison.Ordinal);
         Assert.True(SecretKey.IsEncrypted(group.Log.State.Config.Find(key)!.ValueSpan));
         Assert.DoesNotContain("unencrypted", (await silo.SendAsync("GET", "/v1/status")).Text, StringComparison.Ordinal);

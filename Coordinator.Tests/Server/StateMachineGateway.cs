@@ -30,9 +30,6 @@ internal sealed class StateMachineGateway(StateSettings? settings = null, Coordi
     /// <summary>The term of the instance table. Changing it discards the reports, as a leader change does.</summary>
     public long LeaderTerm { get; set; } = 1;
 
-    /// <summary>The feature level to report, or null to report that of the state.</summary>
-    public int? ReportedLevel { get; set; }
-
     public override bool IsReady => true;
 
     public override bool IsCurrentHere => true;
@@ -104,7 +101,7 @@ internal sealed class StateMachineGateway(StateSettings? settings = null, Coordi
         {
             return Task.FromResult(new ClusterAnswer
             {
-                Group = new GroupDescription { FeatureLevel = ReportedLevel ?? Log.State.FeatureLevel },
+                Group = new GroupDescription { FeatureLevel = Log.State.FeatureLevel },
                 Instances = request.ReportInstance is { } report ? Instances?.Take(report, LeaderTerm, Environment.TickCount64)
                     : request.FindInstances is { } find ? Instances?.Find(find, LeaderTerm, Environment.TickCount64)
                     : null,

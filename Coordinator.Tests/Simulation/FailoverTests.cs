@@ -17,7 +17,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void An_earlier_version_is_judged_by_its_own_heartbeat_interval()
+    public void A_member_that_announces_no_timeout_is_judged_by_the_heartbeat_interval_of_Orleans()
     {
         Assert.Equal(35, SecondsUntilVerdict(Stopped with { Timeout = null }));
         Assert.Equal(6, SecondsUntilVerdict(Stopped with { Timeout = null, Contact = MemberProbeResult.Unresponsive }));

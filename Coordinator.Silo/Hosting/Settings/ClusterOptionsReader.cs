@@ -101,8 +101,7 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
     // The error messages of this method must never include the secret.
     private ClusterSecret ReadSecret(string name, string called, bool isNeeded)
     {
-        // Read the secret verbatim, without trimming. Other silos may run an earlier version that does not trim the
-        // secret, and all silos must use the same value.
+        // Read the secret verbatim, without trimming. The secret is a key, so all silos must use the same bytes.
         string? text = settings.ExactText($"Cluster:{name}");
         string? file = settings.Path($"Cluster:{name}File");
         ClusterSecret secret = ClusterSecret.Of(text ?? "");

@@ -5,8 +5,7 @@ namespace Coordinator.Silo.Hosting;
 
 /// <summary>The shared secret of a cluster's silos.</summary>
 /// <param name="Text">
-/// The secret as UTF-8 text, with invalid bytes replaced by U+FFFD. Every version of the server compares secrets in
-/// this form.
+/// The secret as UTF-8 text, with invalid bytes replaced by U+FFFD. The handshake derives its keys from this form.
 /// </param>
 /// <param name="Exact">
 /// The original bytes if the secret is not valid UTF-8, otherwise empty. The original bytes distinguish two secrets

@@ -65,22 +65,17 @@ internal sealed class HandshakeListener(SharedSiloLinkContext context)
             && IsSameExactly(proofs, own.AcceptedSecret, own.ExactAcceptedSecret, given);
     }
 
-    // Accept a missing ExactProof. Silos of earlier versions send a proof only for the UTF-8 text form of the secret,
-    // not for its exact bytes.
+    // A silo sends an ExactProof only if its secret is not valid UTF-8.
     private static bool IsSameExactly(HandshakeAuthenticator proofs, ReadOnlyMemory<byte> text, ReadOnlyMemory<byte> exact, LinkProof given) =>
-        given.ExactProof.IsEmpty || HandshakeAuthenticator.AreSame(proofs.With(exact.IsEmpty ? text : exact).OfDialer(), given.ExactProof);
+        given.ExactProof.IsEmpty ? exact.IsEmpty : HandshakeAuthenticator.AreSame(proofs.With(exact.IsEmpty ? text : exact).OfDialer(), given.ExactProof);
 
     private string? SecretProblem(HandshakeAuthenticator proofs, LinkProof given, string caller)
     {
         LinkOptions own = context.Options;
         if (!HandshakeAuthenticator.AreSame(proofs.OfDialer(), given.Proof))
         {
-            return SecretFormatMismatchDetector.Find(
-                own.Secret, secret => HandshakeAuthenticator.AreSame(proofs.With(secret).OfDialer(), given.Proof)) is { } found
-                ? $"The cluster secrets differ only in formatting: server {caller} has the secret with {found.Callers}, "
-                    + $"but server {own.SiloId} has it with {found.Own}. Write it identically on all servers, "
-                    + $"preferably in a file (Coordinator:Cluster:SecretFile)."
-                : "The connecting server's proof does not match the cluster secret.";
+            return "The connecting server's proof does not match the cluster secret. Check that all servers have the same secret, "
+                + "without differences in quotes, spaces or line breaks.";
         }
 
         return IsSameExactly(proofs, own.Secret, own.ExactSecret, given)

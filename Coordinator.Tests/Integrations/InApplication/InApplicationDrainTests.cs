@@ -1,5 +1,4 @@
 using Coordinator.Client;
-using Coordinator.Grains;
 using Coordinator.InApplication;
 using Coordinator.Replica.Instances;
 using Coordinator.Server.Hosts;
@@ -50,18 +49,6 @@ public sealed class InApplicationDrainTests(PostgresServer server) : InApplicati
 
         await using LockHandle? free = await Of(remaining[1]).Locks.TryAcquireAsync($"orders/{Array.IndexOf(all, remaining[0])}");
         Assert.NotNull(free);
-    }
-
-    [Fact]
-    public async Task A_draining_instance_also_reports_the_field_by_which_earlier_versions_avoid_it()
-    {
-        IHost instance = await StartAsync(InstanceConnections.Direct);
-        LocalSiloCapabilityReporter reporter = ((OrleansHost)instance.GetRunningHost()!).Services.GetRequiredService<LocalSiloCapabilityReporter>();
-        Assert.Empty(reporter.Read()!.Avoid);
-
-        BeginDraining(instance);
-
-        Assert.Equal(["0/1"], reporter.Read()!.Avoid);
     }
 
     [Fact]

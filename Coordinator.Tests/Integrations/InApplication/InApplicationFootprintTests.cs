@@ -1,5 +1,4 @@
 using Coordinator.Client;
-using Coordinator.Grains.Orleans;
 using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
 using Coordinator.Peers.Storage;
@@ -45,20 +44,12 @@ public sealed class InApplicationFootprintTests(PostgresServer server) : InAppli
     }
 
     [Fact]
-    public async Task An_instance_runs_no_reminders_but_stores_the_catalog_of_an_earlier_version()
+    public async Task An_instance_runs_no_reminders()
     {
         IHost instance = await StartAsync("primary", InstanceConnections.Direct);
         await PutAsync(instance, "1");
         IServiceProvider silo = Assert.IsType<OrleansHost>(instance.GetRunningHost()).Services;
         Assert.Null(silo.GetService<IReminderTable>());
-        IGroupCatalogueGrain catalog = silo.GetRequiredService<IGrainFactory>().GetGrain<IGroupCatalogueGrain>(0);
-        Assert.Null(await catalog.GetAsync());
-
-        await catalog.StoreAsync([1, 2]);
-
-        await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
-        await using NpgsqlCommand count = new("SELECT count(*) FROM coordinator_orleans.grain_state WHERE grain_type = 'catalogue'", connection);
-        Assert.Equal(1L, await count.ExecuteScalarAsync());
     }
 
     [Fact]

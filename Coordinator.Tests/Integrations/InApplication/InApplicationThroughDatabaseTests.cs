@@ -151,7 +151,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task An_instance_without_a_configured_mode_does_not_change_the_mode_even_if_it_is_of_an_earlier_version()
+    public async Task An_instance_without_a_configured_mode_does_not_change_the_mode()
     {
         IHost production = await StartAsync(null, InstanceConnections.ThroughDatabase);
         await using LockHandle held = await Of(production).Locks.AcquireAsync("orders", WaitTimeout);
@@ -160,11 +160,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         Assert.False(await IsTrueAsync("SELECT EXISTS (SELECT FROM coordinator_orleans.member)"));
         await StopAsync(laptop);
 
-        // An earlier version runs this statement when it starts without a configured mode.
-        await ExecuteAsync("DELETE FROM coordinator_orleans.instance_keeper; NOTIFY coordinator_keeper");
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while (!await IsThroughDatabaseAsync())
-            await Task.Delay(20, timeout.Token);
+        Assert.True(await IsThroughDatabaseAsync());
         await PutAsync(production, "1");
         Assert.False(held.LostToken.IsCancellationRequested);
     }

@@ -129,19 +129,6 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_policy_with_quotas_is_rejected_until_all_groups_have_the_required_feature_level()
-    {
-        // This gateway reports feature level 1.
-        await using HttpMemoryGateway early = new();
-        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(early);
-
-        HttpReply rejected = await silo.SendAsync("PUT", "/v1/access", """{"quotas":[{"everybody":true,"keys":1}]}""");
-
-        rejected.AssertProblem(ErrorCode.MemberNotUpgraded);
-        Assert.Empty(early.Proposed);
-    }
-
-    [Fact]
     public async Task The_audit_log_stream_resumes_after_the_last_record_that_was_read()
     {
         await SendAsync("PUT", "/v1/config/a", _token, "1");

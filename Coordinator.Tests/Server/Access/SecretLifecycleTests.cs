@@ -23,21 +23,16 @@ public sealed class SecretLifecycleTests : IDisposable
     public void Dispose() => File.Delete(_keyFile);
 
     [Fact]
-    public async Task Configured_keys_decrypt_immediately_and_encrypt_from_level_13()
+    public async Task Configured_keys_decrypt_and_encrypt()
     {
-        await using StateMachineGateway group = new(state: CoordinationState.Create(
-            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new Coordinator.Raft.Term(1), featureLevel: 12));
+        await using StateMachineGateway group = new();
         HttpInterfaceOptions options = null!;
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, created => Bind(options = created));
         group.Log.Apply(new() { PutConfig = new() { Key = "a", Value = ByteString.CopyFrom(new SecretKey(new byte[32]).Encrypt("a", 0, 0, "old"u8)) } });
 
         Assert.Equal("old", (await silo.SendAsync("GET", "/v1/config/a")).Text);
-        Assert.Contains("confirm-upgrade", (await silo.SendAsync("PUT", "/v1/config/vault/a", "1")).Text, StringComparison.Ordinal);
+        group.Log.Put("vault/a", "1");
         Assert.Contains("1 secret is stored unencrypted", (await silo.SendAsync("GET", "/v1/status")).Text, StringComparison.Ordinal);
-        Assert.Equal("1", group.Log.State.Config.Find("vault/a")!.Value.ToStringUtf8());
-        Assert.Equal((0, 0u), (options.Secrets.CheckedPrefixes.Count, options.Secrets.ConfiguredKeyId));
-
-        group.Log.Apply(new() { RaiseFeatureLevel = new() { Level = 13 } });
 
         Assert.DoesNotContain("warning", (await silo.SendAsync("PUT", "/v1/config/vault/a", "1")).Text, StringComparison.Ordinal);
         Assert.True(SecretKey.IsEncrypted(group.Log.State.Config.Find("vault/a")!.ValueSpan));
@@ -79,9 +74,8 @@ public sealed class SecretLifecycleTests : IDisposable
     {
         HttpInterfaceOptions options = new() { SecretKeys = [new byte[40]], CheckedPrefixes = [] };
         Bind(options);
-        options.Secrets.Configured!.Observe(13);
 
-        Assert.Same(options.SecretKeys, options.Secrets.EncryptionKeys);
+        Assert.Same(options.SecretKeys, options.Secrets.Keys);
         Assert.Empty(options.Secrets.CheckedPrefixes);
         Assert.Equal(["vault/", "secrets/"], options.Secrets.Prefixes);
     }

@@ -20,7 +20,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     private static readonly long Hour = 3600 * StateGroup.Second;
     private static readonly Identity Operator = new() { Name = "operator", Operator = true };
 
-    private StateMachineGateway _group = new();
+    private readonly StateMachineGateway _group = new();
     private HttpTestSilo _silo = null!;
     private DateTimeOffset _now;
     private JobGroup _jobs = null!;
@@ -413,28 +413,6 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         await Expect(page.GetByRole(AriaRole.Dialog)).ToHaveCountAsync(0);
         Assert.Equal([true, true, false], names.Select(name => _jobs.Info(name)!.Paused));
         Assert.Equal([cancels, cancels, false], names.Select(name => _jobs.Info(name)!.Pending is null));
-    }
-
-    [ChromiumFact]
-    public async Task Before_the_upgrade_is_confirmed_a_dialog_lists_the_waiting_runs_and_names_the_required_level()
-    {
-        await DisposeAsync();
-        _group = new(state: CoordinationState.Create(
-            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new(1), featureLevel: FeatureLevels.JobCancellation - 1));
-        await InitializeAsync();
-        IPage page = await OpenJobWithTwoRerunsAsync();
-        await Expect(Button(page, "Cancel waiting runs…")).ToBeDisabledAsync();
-        await Expect(Button(page, "Cancel…").First).ToBeDisabledAsync();
-
-        foreach (string button in (string[])["Pause…", "Stop run…", "Dismiss…"])
-        {
-            await Button(page, button).ClickAsync();
-            ILocator dialog = page.GetByRole(AriaRole.Dialog);
-            await Expect(dialog).ToContainTextAsync("will still start");
-            await Expect(dialog).ToContainTextAsync("requires feature level 15");
-            await Expect(dialog.GetByRole(AriaRole.Checkbox)).ToHaveCountAsync(0);
-            await page.Keyboard.PressAsync("Escape");
-        }
     }
 
     [ChromiumFact]

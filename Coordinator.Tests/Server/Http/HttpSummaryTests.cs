@@ -19,16 +19,6 @@ public sealed class HttpSummaryTests
         Assert.Equal(2, (await silo.SendAsync("GET", "/v1/summary?group=1")).Json.GetProperty("locks").GetInt32());
     }
 
-    [Fact]
-    public async Task A_server_of_an_earlier_version_is_named_as_the_cause()
-    {
-        HttpMemoryGateway earlier = new(1) { Querying = _ => Task.FromResult(new QueryAnswer { Error = ErrorCode.InvalidRequest }) };
-        await using HttpTestSilo silo = await HttpTestSilo.StartAsync([Group(0), earlier]);
-        HttpReply response = await silo.SendAsync("GET", "/v1/summary");
-        response.AssertProblem(ErrorCode.InvalidRequest);
-        Assert.Contains("earlier version", response.Text, StringComparison.Ordinal);
-    }
-
     private static HttpMemoryGateway Group(int group)
     {
         long waitUs = (group + 1) * 1_000_000;

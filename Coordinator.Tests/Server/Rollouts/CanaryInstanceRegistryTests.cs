@@ -47,18 +47,6 @@ public sealed class CanaryInstanceRegistryTests : IAsyncLifetime
         Assert.Equal(0, await _server.Operator.CountAsync("~releases/~canaries/"));
     }
 
-    [Fact]
-    public async Task No_canary_is_stored_until_the_upgrade_is_confirmed()
-    {
-        _server.Group.ReportedLevel = 11;
-        await ReportAsync("running", _rollout.Id);
-        Assert.Equal(0, await _server.Operator.CountAsync("~releases/~canaries/"));
-
-        _server.Group.ReportedLevel = 12;
-        await ReportAsync("running", _rollout.Id);
-        Assert.Equal(1, await _server.Operator.CountAsync("~releases/~canaries/"));
-    }
-
     private async Task<IEnumerable<string>> FindCrashedAsync()
     {
         ClientRolloutStore store = new(_server.Operator);

@@ -145,27 +145,6 @@ public sealed class RolloutRecordTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_earlier_client_reverts_a_record_that_lost_its_plaintext()
-    {
-        await Stored.ImportAsync("app/", [new("Db:Password", "old-secret"), new("Edited", "old"), new("Secrets:Token", "old-token"), new("User", "old")]);
-        Setting[] changes = [new("Added", "new"), new("Db:Password", "new"), new("Edited", "new"), new("Secrets:Token", "new"), new("User", "new")];
-        await Stored.RollOutAsync("app/", changes, canary: null, RolloutServer.Unchecked);
-        await Stored.PutAsync("app/Edited", "later");
-        SecretValueProtector restarted = new(() => [new SecretKey(new byte[32])], ["app/Secrets/", "app/Db/"], () => []);
-        Assert.True(await SecretPrefixRecorder.TryRecordAsync(_server.Group, 1, restarted, CancellationToken.None));
-
-        // Version 0.1.0 finds no setting with the record's revision, and therefore writes only the record.
-        ConfigEntry record = (await Stored.GetAsync(RecordKey))!;
-        StoredRollout dropped = StoredRollout.Read(record)! with { State = RolloutState.Dropped, PublishedRevision = null };
-        TransactionResult result = await Stored.Transaction().If(Check.ModifyRevision(RecordKey).Is(record.ModifyRevision))
-            .Then(Step.Put(RecordKey, dropped.ToBytes(), "application/json")).ExecuteAsync();
-
-        Assert.True(result.Succeeded);
-        Assert.Equal(["old-secret", "later", "old-token", "old"], (await Stored.SnapshotAsync("app/")).Entries.Select(entry => entry.GetString()));
-        Assert.True(SecretKey.IsEncrypted(_server.Group.Log.State.Config.Find("app/Secrets/Token")!.ValueSpan));
-    }
-
-    [Fact]
     public async Task A_rollout_is_not_partly_reverted_if_the_previous_secret_was_compacted()
     {
         await Stored.PutAsync("app/Secrets/Password", "old-secret");

@@ -153,18 +153,18 @@ public sealed class CertificateTests : IDisposable
         Note();
         server.Certificate!.Changed = Note;
         string[] check = ["live", "--data", _folder];
-        await HealthCommand.RunAsync(check, TextWriter.Null, CancellationToken.None);
+        await HealthCommand.RunAsync(check, url: null, TextWriter.Null, CancellationToken.None);
 
         string first = await FingerprintAsync(server);
         await CreateAsync("silo-1.example");
         using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(30));
         while (await FingerprintAsync(server) == first)
             await Task.Delay(100, timeout.Token);
-        await HealthCommand.RunAsync(check, TextWriter.Null, CancellationToken.None);
+        await HealthCommand.RunAsync(check, url: null, TextWriter.Null, CancellationToken.None);
 
         using var stranger = X509Certificate2.CreateFromPem(File.ReadAllText(Authority));
         SiloAddressFile.Write(_folder, server.Address, stranger);
-        await Assert.ThrowsAsync<StartupException>(() => HealthCommand.RunAsync(check, TextWriter.Null, CancellationToken.None));
+        await Assert.ThrowsAsync<StartupException>(() => HealthCommand.RunAsync(check, url: null, TextWriter.Null, CancellationToken.None));
     }
 
     [Fact]

@@ -174,16 +174,16 @@ public sealed class ContainerTests : IDisposable
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         StringWriter output = new();
-        await HealthCommand.RunAsync(["live", "--url", silo.Address.ToString()], output, CancellationToken.None);
+        await HealthCommand.RunAsync(["live"], silo.Address.ToString(), output, CancellationToken.None);
         Assert.Contains("live", output.ToString(), StringComparison.Ordinal);
 
         // The container image's health check runs with the image's default options, but the silo might have been
         // started with other options. The check must therefore use the address that the silo recorded.
         SiloAddressFile.Write(_program, silo.Address, null);
         await HealthCommand.RunAsync(
-            ["live", "--data", _program, "--listen", "https://*:8080", "--Coordinator:Certificate:Create", "true"], output, CancellationToken.None);
+            ["live", "--data", _program, "--listen", "https://*:8080", "--Coordinator:Certificate:Create", "true"], url: null, output, CancellationToken.None);
         StartupException rejection = await Assert.ThrowsAsync<StartupException>(
-            () => HealthCommand.RunAsync(["live", "--data", Volume], output, CancellationToken.None));
+            () => HealthCommand.RunAsync(["live", "--data", Volume], url: null, output, CancellationToken.None));
         Assert.Equal(ExitCode.Failed, rejection.ExitCode);
         Assert.Contains(Volume, rejection.Message, StringComparison.Ordinal);
     }

@@ -14,15 +14,16 @@ internal static class HealthCommand
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(4);
 
     /// <summary>Runs the health check.</summary>
-    /// <param name="words">
-    /// The probe name (live, started or ready), optionally followed by --url URL. Without a URL, the silo of the local
-    /// data folder is checked.
-    /// </param>
+    /// <param name="words">The probe name (live, started or ready), followed by the options of the local silo.</param>
+    /// <param name="url">The silo to check, or null for the silo of the local data folder.</param>
     /// <exception cref="StartupException">The check failed, or the silo did not respond.</exception>
-    public static async Task RunAsync(string[] words, TextWriter output, CancellationToken stopping)
+    public static async Task RunAsync(string[] words, string? url, TextWriter output, CancellationToken stopping)
     {
         (string question, string[] options) = words is ["live" or "started" or "ready", ..] ? (words[0], words[1..]) : ("ready", words);
-        (Uri silo, RemoteCertificateValidationCallback? trust) = options is ["--url", var url]
+        if (url is not null && options.Length > 0)
+            throw new StartupException(ExitCode.BadOptions, $"--url cannot be combined with \"{ArgumentRedactor.All(options)}\".");
+
+        (Uri silo, RemoteCertificateValidationCallback? trust) = url is not null
             ? (ServerUrlParser.Parse(url), ServerUrlParser.TrustOfEnvironment())
             : OwnSilo(options);
         using SocketsHttpHandler handler = new() { UseProxy = false };

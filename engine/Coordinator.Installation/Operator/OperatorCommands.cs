@@ -83,6 +83,9 @@ internal static class OperatorCommands
         return command;
     }
 
+    /// <summary>Disables response files and bundling, so that an argument can begin with @ or -.</summary>
+    public static ParserConfiguration CreateParserConfiguration() => new() { ResponseFileTokenReplacer = null, EnablePosixBundling = false };
+
     /// <summary>Runs a command.</summary>
     /// <exception cref="StartupException">The command is invalid or has failed.</exception>
     internal static Task RunAsync(string[] args, CancellationToken stopping)
@@ -98,9 +101,9 @@ internal static class OperatorCommands
             new Command("snapshot") { RequireOptionValues(new Command("save") { path, url, group, all, stale }), new Command("show") { path } },
             new Command("recover") { recover.AddTo(new Command("plan") { yes }, group), recover.AddTo(new Command("rebuild") { path, yes }, group) },
             new Command("certificates") { path, names },
-            new Command("health") { names },
+            RequireOptionValues(new Command("health") { names, url }),
         };
-        ParseResult parsed = root.Parse(AttachDashedValues(args), new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
+        ParseResult parsed = root.Parse(AttachDashedValues(args), CreateParserConfiguration());
         // Never show System.CommandLine's error messages, because they quote arguments that may contain a password.
         return (parsed.Errors.Count == 0 ? parsed.CommandResult.Command.Name : null) switch
         {
@@ -113,7 +116,7 @@ internal static class OperatorCommands
             // connection string.
             "rebuild" when Target() == args[2] => recover.CreateCommand(parsed, Last(group), Console.Out).RebuildAsync(Target(), Last(yes), stopping),
             "certificates" when !Target().StartsWith('-') => CertificatesCommand.RunAsync(Target(), parsed.GetValue(names) ?? [], Console.Out),
-            "health" => HealthCommand.RunAsync(args[1..], Console.Out, stopping),
+            "health" => HealthCommand.RunAsync(parsed.GetValue(names) ?? [], Last(url), Console.Out, stopping),
             _ => throw new StartupException(
                 ExitCode.BadOptions, $"\"{ArgumentRedactor.All(args)}\" is not a valid command. Usage:\n\n{Commands}"),
         };

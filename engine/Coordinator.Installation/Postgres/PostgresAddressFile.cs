@@ -11,8 +11,8 @@ namespace Coordinator.Installation.Postgres;
 /// </summary>
 /// <remarks>
 /// The file has four lines. They hold the host, the port, the data folder, and the machine or container in which
-/// PostgreSQL was started (<see cref="LinuxProcessInfoReader.Space"/>). Earlier versions of Coordinator read only the
-/// first lines and ignore the lines that were added later.
+/// PostgreSQL was started (<see cref="LinuxProcessInfoReader.Space"/>). A file that an earlier version wrote can
+/// lack the last lines.
 /// </remarks>
 internal sealed class PostgresAddressFile(string dataFolder, PostgresOsAccount user)
 {

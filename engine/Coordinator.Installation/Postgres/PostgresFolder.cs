@@ -222,9 +222,6 @@ internal sealed class PostgresFolder
     // the same path. The old PostgreSQL cluster is kept in case it is still needed.
     private static void SetAside(string parent, ILogger logger)
     {
-        // Take the folder lock too, because older versions of Coordinator hold it while they use the PostgreSQL
-        // cluster.
-        using (FolderLock.Take(parent))
         using (IDisposable? unused = PostgresUsageFileLock.TryKeepUnused(parent))
         {
             if (unused is null)

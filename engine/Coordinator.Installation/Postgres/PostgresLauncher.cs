@@ -131,8 +131,8 @@ internal sealed class PostgresLauncher(
         return false;
     }
 
-    // Older versions of Coordinator start PostgreSQL at a new address each time. If the actual address differs from the
-    // wanted one, create a symbolic link from the wanted socket to the actual socket.
+    // A PostgreSQL that was left running can have another address. In that case, create a symbolic link from the wanted
+    // socket to the actual socket.
     private async Task<bool> IsReachedAsync(
         PostgresAddress actual, PostgresAddress wanted, CancellationToken cancellationToken) =>
         actual.IsReachable && (actual == wanted || await wanted.TryLinkToAsync(actual, user, cancellationToken));

@@ -1,10 +1,12 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
 using Coordinator.Installation.Operator;
 using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation;
 
 /// <summary>
-/// Defines and validates the command line. Common options have short names, and every option is available as
+/// Defines and parses the command line. Common options have short names, and every option is available as
 /// <c>--Coordinator:NAME</c>. An unknown argument is an error.
 /// </summary>
 internal static class CommandLine
@@ -57,45 +59,77 @@ internal static class CommandLine
 
     private const string Restore = "--restore";
 
+    /// <summary>Carries a setting as <c>KEY=VALUE</c>, because System.CommandLine ends a name at a colon.</summary>
+    private const string Setting = "--setting";
+
     private static readonly string[] Sections = ["--Coordinator:", "--ConnectionStrings:", "--Logging:"];
 
     public static bool RequestsVersion(IReadOnlyList<string> args) => args is ["--version" or "-v" or "version"];
 
     public static bool RequestsHelp(IEnumerable<string> args) => args.Any(arg => arg is "--help" or "-h" or "-?");
 
-    /// <summary>
-    /// Returns the file of the last <c>--config</c> option, or <see langword="null"/> if there is none.
-    /// </summary>
-    public static string? FindConfigFile(string[] args) => new ConfigurationBuilder().AddCommandLine(args, ShortNames).Build()[ShortNames[ConfigFile]];
+    /// <summary>Returns the file of the last <c>--config</c> option, or null if there is none.</summary>
+    /// <param name="settings">The result of <see cref="Parse"/>.</param>
+    public static string? FindConfigFile(string[] settings) => new ConfigurationBuilder().AddCommandLine(settings).Build()[ShortNames[ConfigFile]];
 
-    /// <summary>Validates the arguments.</summary>
+    /// <summary>Returns the settings as <c>KEY=VALUE</c>, in the order of the arguments.</summary>
     /// <exception cref="StartupException">An argument is unknown, repeated or missing its value.</exception>
-    public static void Check(IReadOnlyList<string> args)
+    public static string[] Parse(string[] args)
     {
-        int restores = 0;
-        for (int i = 0; i < args.Count; i++)
+        Command server = new("coordinator");
+        foreach (string name in ShortNames.Keys.Append(Setting))
+            server.Add(new Option<string[]>(name));
+
+        ParseResult parsed = server.Parse(AttachValues(args), OperatorCommands.CreateParserConfiguration());
+        if (parsed.GetValue<string[]>(Restore) is { Length: > 1 })
         {
-            string name = args[i].Split('=')[0];
-            if (name.Equals(Restore, StringComparison.OrdinalIgnoreCase) && ++restores > 1)
-            {
-                throw new StartupException(
-                    ExitCode.BadOptions, $"{Restore} was specified more than once. Put the files of all groups into one folder, and specify that folder.");
-            }
-
-            if (!ShortNames.ContainsKey(name)
-                && !Sections.Any(section => name.StartsWith(section, StringComparison.OrdinalIgnoreCase)))
-            {
-                string word = ArgumentRedactor.One(args, i);
-                string which = word == ArgumentRedactor.Hidden
-                    ? $"Argument {i + 1} is not recognized (quote any value that contains spaces, ; or &)"
-                    : $"Unknown argument \"{word}\"";
-                throw new StartupException(ExitCode.BadOptions, $"{which}.\n\n{Usage}");
-            }
-
-            if (!args[i].Contains('=', StringComparison.Ordinal) && ++i == args.Count)
-            {
-                throw new StartupException(ExitCode.BadOptions, $"{name} requires a value.\n\n{Usage}");
-            }
+            throw new StartupException(
+                ExitCode.BadOptions, $"{Restore} was specified more than once. Put the files of all groups into one folder, and specify that folder.");
         }
+
+        return
+        [
+            .. parsed.Tokens.Zip(parsed.Tokens.Skip(1), (name, value) => (Name: name, value.Value))
+                .Where(option => option.Name.Type == TokenType.Option)
+                .Select(option => option.Name.Value == Setting ? option.Value : $"{ShortNames[option.Name.Value]}={option.Value}"),
+        ];
+    }
+
+    /// <summary>
+    /// Joins each option with its value, so that a value can look like an option. Names are case-insensitive, like all
+    /// configuration keys.
+    /// </summary>
+    /// <remarks>
+    /// This method reports the errors, because the library would quote passwords, and would accept
+    /// <c>--certificate:Password=x</c> as a value of <c>--certificate</c>.
+    /// </remarks>
+    private static List<string> AttachValues(string[] args)
+    {
+        List<string> attached = [];
+        for (int i = 0; i < args.Length; i++)
+        {
+            string[] parts = args[i].Split('=', 2);
+            string name = parts[0];
+            bool isSetting = Sections.Any(section => name.StartsWith(section, StringComparison.OrdinalIgnoreCase));
+            if (!isSetting && !ShortNames.ContainsKey(name))
+                throw UnknownArgument(args, i);
+
+            string value = parts.ElementAtOrDefault(1) ?? args.ElementAtOrDefault(++i)
+                ?? throw new StartupException(ExitCode.BadOptions, $"{name} requires a value.\n\n{Usage}");
+            if (isSetting)
+                attached.Add($"{Setting}={name[2..]}={value}");
+            else
+                attached.AddRange(value.Length == 0 ? [name.ToLowerInvariant(), value] : [$"{name.ToLowerInvariant()}={value}"]);
+        }
+        return attached;
+    }
+
+    private static StartupException UnknownArgument(string[] args, int at)
+    {
+        string word = ArgumentRedactor.One(args, at);
+        string problem = word == ArgumentRedactor.Hidden
+            ? $"Argument {at + 1} is not recognized (quote any value that contains spaces, ; or &)"
+            : $"Unknown argument \"{word}\"";
+        return new StartupException(ExitCode.BadOptions, $"{problem}.\n\n{Usage}");
     }
 }

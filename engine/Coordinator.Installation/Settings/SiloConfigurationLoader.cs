@@ -28,18 +28,18 @@ internal static class SiloConfigurationLoader
     /// <exception cref="StartupException">The command line is invalid, or a file cannot be read.</exception>
     public static IConfiguration Load(string[] args)
     {
-        CommandLine.Check(args);
-        string? given = CommandLine.FindConfigFile(args) is { } file ? FindFile(file) : null;
+        string[] settings = CommandLine.Parse(args);
+        string? given = CommandLine.FindConfigFile(settings) is { } file ? FindFile(file) : null;
         CheckEncoding(Path.Combine(AppContext.BaseDirectory, FileName));
         if (given is not null)
             CheckEncoding(given);
-        IConfigurationRoot configuration = Build(args, given, null);
-        return ContainerImageDefaults.Find(configuration, AppContext.BaseDirectory) is { } image ? Build(args, given, image.Settings) : configuration;
+        IConfigurationRoot configuration = Build(settings, given, null);
+        return ContainerImageDefaults.Find(configuration, AppContext.BaseDirectory) is { } image ? Build(settings, given, image.Settings) : configuration;
     }
 
     /// <summary>Builds the configuration from all sources.</summary>
     /// <param name="image">The defaults of the container image, or <see langword="null"/> outside the image.</param>
-    private static IConfigurationRoot Build(string[] args, string? given, IConfiguration? image)
+    private static IConfigurationRoot Build(string[] settings, string? given, IConfiguration? image)
     {
         IConfigurationBuilder builder = new ConfigurationBuilder()
             .SetBasePath(AppContext.BaseDirectory)
@@ -49,7 +49,7 @@ internal static class SiloConfigurationLoader
             builder.AddConfiguration(image);
         if (given is not null)
             builder.AddJsonFile(given, optional: false);
-        return builder.AddEnvironmentVariables().AddCommandLine(args, CommandLine.ShortNames).Build();
+        return builder.AddEnvironmentVariables().AddCommandLine(settings).Build();
     }
 
     private static string FindFile(string text)

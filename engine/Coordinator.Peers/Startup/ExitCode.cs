@@ -17,7 +17,7 @@ internal enum ExitCode
     /// <summary>A snapshot file is corrupt or cannot be restored with the given options.</summary>
     BadSnapshot = 8,
 
-    /// <summary>The Orleans cluster declared this silo dead. The server rejoins. Only earlier versions exit.</summary>
+    /// <summary>The Orleans cluster declared this silo dead. The server rejoins and does not exit.</summary>
     DeclaredDead = 9,
 
     /// <summary>

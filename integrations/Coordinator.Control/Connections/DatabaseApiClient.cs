@@ -88,7 +88,7 @@ internal sealed class DatabaseApiClient(CoordctlDatabaseConnection database, Coo
     {
         PutAccessPolicy put = Validated(AccessPolicyWriter.Read(fields), fields);
         AccessPolicyWriter writer = new(
-            await _commands.ConnectAsync(cancelled), request => client.Cluster.RequestAsync(request, cancelled),
+            await _commands.ConnectAsync(cancelled),
             (group, command, isFirst) => _commands.ExecuteAsync(group, command, isFirst ? cancelled : CancellationToken.None));
         return ToNode(Json.WriteResultJson, new(Version: ResultOf(await writer.WriteAsync(put)).Version));
     }

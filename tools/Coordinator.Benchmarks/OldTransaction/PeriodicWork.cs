@@ -32,7 +32,7 @@ internal sealed record PeriodicWork(string Name, int Processes, int RunsPerMinut
     public static IReadOnlyList<PeriodicWork> Current { get; } =
     [
         new("instance-heartbeat", 10, 60, ConnectionProfile.Heartbeats,
-            (connection, process) => ExecuteAsync(connection, InstanceHeartbeatExchanger.ExchangeSql, prepares: true, ExchangeValues(process))),
+            (connection, process) => ExecuteAsync(connection, InstanceHeartbeatExchanger.ExchangeSql, prepares: true, [.. MemberKey(process), false])),
         new("writer-heartbeat", 1, 60, ConnectionProfile.Storage, (connection, _) => Task.FromResult(WriterHeartbeat.Write(connection, WriterKey, 1, 1))),
         new("primary-heartbeat", 1, 60, ConnectionProfile.Messages, (connection, _) => PrimaryInstanceRow.ExchangeAsync(connection, Guid.Empty, isLate: false)),
         new("server-heartbeat", 3, 120, ConnectionProfile.Tables,
@@ -43,7 +43,7 @@ internal sealed record PeriodicWork(string Name, int Processes, int RunsPerMinut
     /// <summary>The statements that prepare the database after the tables have been installed.</summary>
     public string Setup { get; init; } = SetupSql;
 
-    public static object[] ExchangeValues(int process) => ["shop", $"10.0.0.{process}", 11111, 1, Enumerable.Repeat((byte)process, 32).ToArray(), false];
+    public static object[] MemberKey(int process) => ["shop", $"10.0.0.{process}", 11111, 1];
 
     public static async Task ExecuteAsync(NpgsqlConnection connection, string sql, bool prepares, params object[] values)
     {

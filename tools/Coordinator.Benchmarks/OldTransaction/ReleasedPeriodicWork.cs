@@ -87,7 +87,8 @@ internal static class ReleasedPeriodicWork
     {
         Func<NpgsqlConnection, int, Task>? run = current.Name switch
         {
-            "instance-heartbeat" => (connection, process) => ExecuteAsync(connection, InstanceHeartbeat, PeriodicWork.ExchangeValues(process)),
+            "instance-heartbeat" => (connection, process) => ExecuteAsync(
+                connection, InstanceHeartbeat, [.. PeriodicWork.MemberKey(process), Enumerable.Repeat((byte)process, 32).ToArray(), false]),
             "writer-heartbeat" => (connection, _) => ExecuteAsync(connection, WriterHeartbeat, PeriodicWork.WriterKey, 1L, 1L),
             "primary-heartbeat" => (connection, _) => ExecuteAsync(connection, PrimaryHeartbeat, Guid.Empty, false),
             "server-heartbeat" => (connection, process) => PeriodicWork.RunServerHeartbeatAsync(connection, process, ServerWrite, ServerRead),

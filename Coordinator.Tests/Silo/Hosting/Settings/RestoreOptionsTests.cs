@@ -32,9 +32,6 @@ public sealed class RestoreOptionsTests
         Assert.Contains(named, rejection.Message, StringComparison.Ordinal);
     }
 
-    private static CoordinatorOptions Read(params string[] args)
-    {
-        CommandLine.Check(args);
-        return OptionsReader.Read(new ConfigurationBuilder().AddCommandLine(args, CommandLine.ShortNames).Build());
-    }
+    private static CoordinatorOptions Read(params string[] args) =>
+        OptionsReader.Read(new ConfigurationBuilder().AddCommandLine(CommandLine.Parse(args)).Build());
 }

@@ -87,7 +87,7 @@ internal sealed class FailoverPolicy<TMember>(TimeSpan interval, TimeSpan? conne
     private TimeSpan TimeoutOf(MemberLivenessEvidence<TMember> other, bool needsPrimary)
     {
         bool missesProbes = _members[other.Member].Unresponsive >= FailoverTimeouts.Probes;
-        TimeSpan announced = other.Timeout ?? (missesProbes ? FailoverTimeouts.UnresponsiveEarlierVersion : FailoverTimeouts.EarlierVersion);
+        TimeSpan announced = other.Timeout ?? (missesProbes ? FailoverTimeouts.UnresponsiveUnannounced : FailoverTimeouts.Unannounced);
         return Max(announced, other switch
         {
             _ when !IsNeeded(other, needsPrimary) => FailoverTimeouts.Unneeded,

@@ -19,11 +19,11 @@ internal static class FailoverTimeouts
     /// <summary>How long an isolated primary is kept. The sessions of all other instances expire meanwhile.</summary>
     public static readonly TimeSpan IsolatedPrimary = TimeSpan.FromMilliseconds(750);
 
-    /// <summary>The timeout of an earlier version. The first version writes a heartbeat every 30 s.</summary>
-    public static readonly TimeSpan EarlierVersion = TimeSpan.FromSeconds(35);
+    /// <summary>The timeout of a member whose row announces none. Orleans writes a heartbeat every 30 s.</summary>
+    public static readonly TimeSpan Unannounced = TimeSpan.FromSeconds(35);
 
-    /// <summary>The timeout of an earlier version that also misses the probes by which it judges others.</summary>
-    public static readonly TimeSpan UnresponsiveEarlierVersion = TimeSpan.FromSeconds(6);
+    /// <summary>The timeout of such a member if it also misses its probes, as after a crash.</summary>
+    public static readonly TimeSpan UnresponsiveUnannounced = TimeSpan.FromSeconds(6);
 
     /// <summary>A read that takes longer than this counts as a database outage.</summary>
     public static readonly TimeSpan Read = TimeSpan.FromSeconds(2);

@@ -2,7 +2,7 @@ namespace Coordinator.Replica.Failover;
 
 /// <summary>The evidence about another server or instance at one read of the heartbeats.</summary>
 /// <param name="Heartbeat">A value that changes with each heartbeat. It is only compared for equality.</param>
-/// <param name="Timeout">The timeout that the member has announced, or null if it runs an earlier version.</param>
+/// <param name="Timeout">The timeout that the member has announced, or null if it has announced none.</param>
 internal sealed record MemberLivenessEvidence<TMember>(TMember Member, long Heartbeat, TimeSpan? Timeout)
 {
     /// <summary>The estimated age of the heartbeat. A wrong clock changes a verdict by at most one interval.</summary>

@@ -83,7 +83,7 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     {
         QueryAnswer response = await RequestAsync(hash, stranger);
         long now = time.GetTimestamp();
-        if (response.Error is not (ErrorCode.Ok or ErrorCode.TokenNotFound or ErrorCode.InvalidRequest))
+        if (response.Error is not (ErrorCode.Ok or ErrorCode.TokenNotFound))
         {
             // Tokens cannot be revoked while the Raft group is unavailable. A token that was valid shortly before the
             // group stopped responding therefore stays valid.

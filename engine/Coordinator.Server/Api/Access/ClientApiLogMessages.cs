@@ -82,10 +82,6 @@ internal static partial class ClientApiLogMessages
     [LoggerMessage(1153, LogLevel.Error, "This instance cannot encrypt or decrypt secrets. {Problem}")]
     public static partial void KeyFileUnusable(this ILogger logger, string problem);
 
-    [LoggerMessage(1154, LogLevel.Warning,
-        "Coordinator:Secrets and Coordinator:CheckedPrefixes do not apply to writes until you run coordctl confirm-upgrade")]
-    public static partial void SecretOptionsPending(this ILogger logger);
-
     [LoggerMessage(1150, LogLevel.Information, "Expired session {SessionId} of group {Group} because its process has exited")]
     public static partial void SessionAbandoned(this ILogger logger, long sessionId, int group);
 

@@ -1,17 +1,11 @@
 using Coordinator.Client.Settings;
-using Coordinator.Contracts;
-using Coordinator.Replica.State;
 
 namespace Coordinator.Server.Access;
 
 /// <summary>The encryption keys, secret prefixes and validated prefixes in the Coordinator section.</summary>
-/// <remarks>
-/// Earlier versions ignore these options in an application. The keys therefore decrypt immediately, but the options
-/// affect an application's writes only when no such version can run (safety rule 25).
-/// </remarks>
 internal sealed class ConfiguredSecretOptions
 {
-    private readonly TaskCompletionSource _activated = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile bool _hasRecordedKeyId;
 
     public ConfiguredSecretOptions(SettingReader settings)
     {
@@ -35,9 +29,6 @@ internal sealed class ConfiguredSecretOptions
 
     public uint KeyId { get; }
 
-    /// <summary>The ID of the key that the cluster used when this instance started, or 0.</summary>
-    public uint RecordedKeyId { get; private set; }
-
     /// <summary>The reason why the key file cannot be used, or null.</summary>
     public string? Problem { get; }
 
@@ -45,23 +36,16 @@ internal sealed class ConfiguredSecretOptions
 
     public IReadOnlyList<string> CheckedPrefixes { get; }
 
-    /// <summary>Whether the cluster is known to have the feature level from which the options affect writes.</summary>
-    public bool IsActive => Activated.IsCompleted;
+    /// <summary>Whether <see cref="RecordedKeyId"/> has been read from the cluster.</summary>
+    public bool HasRecordedKeyId => _hasRecordedKeyId;
 
-    public Task Activated => _activated.Task;
+    /// <summary>The ID of the key that the cluster used when this instance started, or 0.</summary>
+    public uint RecordedKeyId { get; private set; }
 
-    /// <summary>Activates the options if the feature level allows it.</summary>
-    public void Observe(int? level)
+    public void SetRecordedKeyId(uint id)
     {
-        if (level >= FeatureLevels.ConfiguredSecrets)
-            _activated.TrySetResult();
-    }
-
-    /// <summary>Takes the level and the recorded key from the response to <see cref="InspectSecrets"/>.</summary>
-    public void Observe(QueryAnswer response)
-    {
-        if (response.SecretPrefixes is { KeyId: not 0 and var recorded })
-            RecordedKeyId = recorded;
-        Observe(response.FeatureLevel);
+        if (id != 0)
+            RecordedKeyId = id;
+        _hasRecordedKeyId = true;
     }
 }

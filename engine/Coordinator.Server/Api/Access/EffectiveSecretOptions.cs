@@ -23,43 +23,23 @@ internal sealed class EffectiveSecretOptions
     /// <summary>The options from the configuration, or null if they add nothing to those from code.</summary>
     public ConfiguredSecretOptions? Configured { get; private set; }
 
-    /// <summary>The configured options while they wait for the feature level, and otherwise null.</summary>
-    public ConfiguredSecretOptions? Pending => Configured is { IsActive: false } pending ? pending : null;
+    /// <summary>The encryption keys. The first key encrypts, and all keys can decrypt.</summary>
+    public IReadOnlyList<ReadOnlyMemory<byte>> Keys => KeysInCode ?? Configured?.Keys ?? [];
 
-    public IReadOnlyList<ReadOnlyMemory<byte>> DecryptionKeys => KeysInCode ?? Configured?.Keys ?? [];
-
-    public IReadOnlyList<ReadOnlyMemory<byte>> EncryptionKeys => KeysInCode ?? Active?.Keys ?? [];
-
-    /// <summary>The ID of the configured key while that key encrypts, and otherwise 0.</summary>
-    public uint ConfiguredKeyId => KeysInCode is null ? Active?.KeyId ?? 0 : 0;
+    /// <summary>The configured options if their key file is needed but cannot be used, and otherwise null.</summary>
+    public ConfiguredSecretOptions? Unusable => KeysInCode is null && Configured is { Problem: not null } ? Configured : null;
 
     /// <summary>The ID of the cluster's key if the configured file is unusable, and otherwise 0.</summary>
-    public uint MissingKeyId => KeysInCode is null && Active is { Problem: not null } active ? active.RecordedKeyId : 0;
+    public uint MissingKeyId => Unusable?.RecordedKeyId ?? 0;
 
-    /// <summary>The secret prefixes, including pending ones. They decide masking and warnings.</summary>
-    public IReadOnlyList<string> DeclaredPrefixes => PrefixesInCode ?? _configuredPrefixes;
+    public IReadOnlyList<string> Prefixes => PrefixesInCode ?? _configuredPrefixes;
 
-    public IReadOnlyList<string> Prefixes => PrefixesInCode ?? (Active is null ? DefaultPrefixes : _configuredPrefixes);
+    public IReadOnlyList<string> CheckedPrefixes => CheckedPrefixesInCode ?? Configured?.CheckedPrefixes ?? [];
 
-    public IReadOnlyList<string> CheckedPrefixes => CheckedPrefixesInCode ?? Active?.CheckedPrefixes ?? [];
-
-    /// <summary>Returns the steps that encrypt secrets that are stored as plaintext.</summary>
-    public string RemedyFor(IEnumerable<string> keys, int level)
-    {
-        if (DecryptionKeys.Count == 0)
-        {
-            string action = Configured?.Problem is null ? "Set" : "Correct the unusable";
-            return $"{action} Coordinator:Secrets:KeyFile, restart, and write each secret again.";
-        }
-
-        bool isEncryptionActive = Pending is null
-            && (level >= FeatureLevels.SecretSpellings || keys.All(key => SecretValueProtector.BeginsWithAny(key, Prefixes)));
-        return isEncryptionActive
-            ? "Write each secret again to encrypt it."
-            : "Run coordctl confirm-upgrade to start the encryption, and write each secret again.";
-    }
-
-    private ConfiguredSecretOptions? Active => Configured is { IsActive: true } active ? active : null;
+    /// <summary>The steps that encrypt secrets that are stored as plaintext.</summary>
+    public string Remedy => Keys.Count > 0
+        ? "Write each secret again to encrypt it."
+        : $"{(Configured?.Problem is null ? "Set" : "Correct the unusable")} Coordinator:Secrets:KeyFile, restart, and write each secret again.";
 
     /// <summary>Reads the options that code has not set. Call this method after the code has run.</summary>
     public void Bind(IConfiguration? configuration)
@@ -74,7 +54,7 @@ internal sealed class EffectiveSecretOptions
         if (addsKeys || addsPrefixes || addsCheckedPrefixes)
             Configured = read;
 
-        // Keys in code already encrypt the default prefix, which a formerly ignored option must not end.
+        // Keys in code encrypt the default prefix, and the configuration must not end that encryption.
         if (read.SecretPrefixes.Count > 0)
             _configuredPrefixes = KeysInCode is null ? read.SecretPrefixes : [.. read.SecretPrefixes.Union(DefaultPrefixes)];
     }

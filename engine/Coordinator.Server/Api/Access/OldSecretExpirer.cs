@@ -57,6 +57,6 @@ internal static class OldSecretExpirer
         QueryAnswer response = await group.QueryAsync(query, stopping);
         return response.OldSecretRemainingUs > 0
             ? (true, TimeSpan.FromMicroseconds(Math.Min(response.OldSecretRemainingUs, MaxInterval.TotalMicroseconds)))
-            : (false, response.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? MaxInterval : TimeSpan.Zero);
+            : (false, response.Error == ErrorCode.Ok ? MaxInterval : TimeSpan.Zero);
     }
 }

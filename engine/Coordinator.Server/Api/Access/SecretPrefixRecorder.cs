@@ -12,7 +12,7 @@ namespace Coordinator.Server.Access;
 /// values under a new prefix, and <c>coordctl</c> knows which keys are secret while no instance runs. The
 /// records of earlier rollouts lose their plaintext under those prefixes.
 /// </summary>
-/// <remarks>Nothing is written to a group that already has this information, or that cannot store it yet.</remarks>
+/// <remarks>Nothing is written to a group that already has this information.</remarks>
 internal sealed class SecretPrefixRecorder : IAsyncDisposable
 {
     private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(100);
@@ -34,7 +34,7 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
         Identity identity = FailedRolloutCanceler.Cluster.Identity;
         QueryAnswer summary = await group.QueryAsync(new Query { Identity = identity, GetSummary = new GetSummary() }, stopping);
         if (summary.SecretPrefixes is not { } recorded)
-            return summary.Error is ErrorCode.Ok or ErrorCode.InvalidRequest;
+            return summary.Error == ErrorCode.Ok;
         PrefixList own = secrets.Describe();
         if (recorded.KeyId != own.KeyId || own.Prefixes.Except(recorded.Prefixes.DefaultIfEmpty(SecretPrefixSet.DefaultPrefix)).Any())
         {
@@ -57,22 +57,15 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
         Task expiring = Task.CompletedTask;
         try
         {
-            if (options.Secrets is { KeysInCode: null, Configured.Problem: { } problem })
+            if (options.Secrets.Unusable is { Problem: { } problem })
                 log.KeyFileUnusable(problem);
             while (!clusterId.IsCompletedSuccessfully || !groups.All(group => group.IsReady))
                 await Task.Delay(ReadyInterval, _stopping.Token);
             expiring = OldSecretExpirer.RunAsync(groups, TimeProvider.System, log, _stopping.Token);
             SecretValueProtector secrets = SecretValueProtector.Of(options, groups);
-            while (options.Secrets.Pending is not null && await secrets.RefreshLevelAsync(groups[0], _stopping.Token) is not null)
+            while (secrets.NeedsRecordedKey && await secrets.ReadRecordedKeyAsync(groups[0], _stopping.Token) is not null)
                 await Task.Delay(RetryDelay, _stopping.Token);
-            if (options.Secrets.Pending is { } pending)
-            {
-                log.SecretOptionsPending();
-                await RecordAsync(groups, options);
-                for (; !pending.IsActive; pending.Observe(groups[0].KnownFeatureLevel))
-                    await Task.Delay(RetryDelay, _stopping.Token);
-            }
-            await RecordAsync(groups, options);
+            await RecordAsync(groups, secrets);
         }
         // The next write of a secret records the prefixes too, so a failure must not stop the silo.
         catch (Exception e)
@@ -83,11 +76,11 @@ internal sealed class SecretPrefixRecorder : IAsyncDisposable
         await expiring;
     }
 
-    private async Task RecordAsync(IReadOnlyList<GroupGateway> groups, HttpInterfaceOptions options)
+    private async Task RecordAsync(IReadOnlyList<GroupGateway> groups, SecretValueProtector secrets)
     {
         foreach (GroupGateway group in groups)
         {
-            while (!await TryRecordAsync(group, groups.Count, SecretValueProtector.Of(options, groups), _stopping.Token))
+            while (!await TryRecordAsync(group, groups.Count, secrets, _stopping.Token))
                 await Task.Delay(RetryDelay, _stopping.Token);
         }
     }

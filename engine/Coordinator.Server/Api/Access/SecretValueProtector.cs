@@ -4,7 +4,6 @@ using Coordinator.Contracts;
 using Coordinator.Contracts.Settings;
 using Coordinator.Grains;
 using Coordinator.Peers;
-using Coordinator.Replica.State;
 using Coordinator.Server.Rollouts;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
@@ -19,8 +18,7 @@ namespace Coordinator.Server.Access;
 /// <remarks>
 /// Once any silo has an encryption key, secret values never appear as plaintext in the log, databases, snapshots or
 /// links between silos. A server never returns ciphertext in place of a value. A key is secret if it defines a setting
-/// under a secret prefix. Earlier versions compare the stored bytes of a key that does not literally begin with the
-/// prefix, so such a key is encrypted only from <see cref="FeatureLevels.SecretSpellings"/> (safety rule 25).
+/// under a secret prefix.
 /// </remarks>
 /// <param name="keys">
 /// Returns this silo's encryption keys. The first key encrypts, and all keys can decrypt. If no silo has a key, values
@@ -30,18 +28,13 @@ namespace Coordinator.Server.Access;
 /// <param name="others">Returns the ids of the encryption keys that other silos use.</param>
 internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloEncryptionKeyId>> others)
 {
-    private int _level;
-
-    /// <summary>The highest feature level that <see cref="RefreshLevelAsync"/> has read, or 0.</summary>
-    public int Level => Volatile.Read(ref _level);
+    /// <summary>Whether <see cref="ReadRecordedKeyAsync"/> must precede a write that can involve a secret.</summary>
+    public bool NeedsRecordedKey => Options?.Unusable is { HasRecordedKeyId: false };
 
     /// <summary>Whether this or another process of the cluster has an encryption key.</summary>
     private bool IsKeyInUse => Keys.Count > 0 || others().Count > 0 || Options?.MissingKeyId > 0;
 
-    /// <summary>The keys if they are allowed to encrypt, and otherwise none.</summary>
-    private IReadOnlyList<SecretKey> Keys => Options is { EncryptionKeys.Count: 0 } ? [] : keys();
-
-    private IReadOnlyList<string> Prefixes => Options?.Prefixes ?? prefixes;
+    private IReadOnlyList<SecretKey> Keys => keys();
 
     private EffectiveSecretOptions? Options { get; init; }
 
@@ -51,9 +44,9 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     {
         // Cache the encryption keys, and rebuild the cache when the keys in the options change while the silo runs.
         EffectiveSecretOptions secrets = options.Secrets;
-        KeysOf known = new(secrets.DecryptionKeys);
+        KeysOf known = new(secrets.Keys);
         return new(
-            () => (known.IsMadeOf(secrets.DecryptionKeys) ? known : known = new KeysOf(secrets.DecryptionKeys)).Keys, secrets.DeclaredPrefixes,
+            () => (known.IsMadeOf(secrets.Keys) ? known : known = new KeysOf(secrets.Keys)).Keys, secrets.Prefixes,
             () => gateways[0].Host.GetSecretKeys())
         {
             Options = secrets,
@@ -67,16 +60,16 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     /// </summary>
     public PrefixList? PrefixesFor(Command command)
     {
-        bool affectsSecrets = command.CompactConfig is { RetentionUs: > 0 } or { Key.Length: > 0 } || Affects(command, Prefixes);
+        bool affectsSecrets = command.CompactConfig is { RetentionUs: > 0 } or { Key.Length: > 0 } || Affects(command, prefixes);
         return affectsSecrets && Offline is null ? Describe() : null;
     }
 
     /// <summary>Returns the secret prefixes and the ID of the encryption key that this or another silo uses.</summary>
     public PrefixList Describe() =>
-        new() { Prefixes = { Prefixes }, KeyId = Keys is [var own, ..] ? own.Id : others() is [var other, ..] ? other.Key : Options?.MissingKeyId ?? 0 };
+        new() { Prefixes = { prefixes }, KeyId = Keys is [var own, ..] ? own.Id : others() is [var other, ..] ? other.Key : Options?.MissingKeyId ?? 0 };
 
     /// <summary>Returns whether a command can write or delete a key under one of the prefixes.</summary>
-    public static bool Affects(Command command, IReadOnlyList<string> some)
+    private static bool Affects(Command command, IReadOnlyList<string> some)
     {
         string? written = command.PutConfig?.Key ?? command.DeleteConfig?.Key ?? command.RollBackConfig?.Prefix;
         return Overlaps(written, some) || (command.Transaction is { } transaction && Affects(transaction, some));
@@ -98,57 +91,40 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     /// <summary>Returns the secret prefixes that can contain a key under a prefix.</summary>
     public PrefixList PrefixesAround(string prefix) => new() { Prefixes = { prefixes.Where(secret => Overlaps(prefix, [secret])) } };
 
-    /// <summary>Returns whether a key is meant to be secret, regardless of whether its prefix is in effect.</summary>
-    public bool IsDeclared(string key, ReadOnlySpan<byte> value) => SettingPrefixMatcher.Matches(prefixes, key, value);
-
-    /// <inheritdoc cref="IsDeclared(string, ReadOnlySpan{byte})"/>
-    public bool IsDeclared(RolloutSettingChange change) => Matches(prefixes, change);
-
-    /// <summary>Returns whether a value defines a setting under a prefix that is in effect.</summary>
-    public bool DefinesSecret(string key, ReadOnlySpan<byte> value) => SettingPrefixMatcher.Matches(Prefixes, key, value);
+    /// <summary>Returns whether a value defines a setting under a secret prefix.</summary>
+    public bool DefinesSecret(string key, ReadOnlySpan<byte> value) => SettingPrefixMatcher.Matches(prefixes, key, value);
 
     /// <inheritdoc cref="DefinesSecret(string, ReadOnlySpan{byte})"/>
-    public bool DefinesSecret(RolloutSettingChange change) => change.LacksPreviousValue || Matches(Prefixes, change);
+    public bool DefinesSecret(RolloutSettingChange change) => change.LacksPreviousValue || HasSecretValue(change);
 
     /// <summary>Returns whether a rollout's record must not store the values of a change as plaintext.</summary>
-    public bool Protects(RolloutSettingChange change) =>
-        change.LacksPreviousValue || HasPrefix(change.Key) || (Level >= FeatureLevels.SecretSpellings && DefinesSecret(change));
+    public bool Protects(RolloutSettingChange change) => HasPrefix(change.Key) || DefinesSecret(change);
 
-    private static bool Matches(IReadOnlyList<string> some, RolloutSettingChange change) => some.Any(prefix => SettingPrefix.CanMatch(prefix, change.Key))
-        && (SettingPrefixMatcher.Matches(some, change.Key, change.Before?.ToBytes())
-            || SettingPrefixMatcher.Matches(some, change.Key, change.After?.ToBytes()));
+    /// <summary>Returns whether the previous or the new value of a change defines a secret setting.</summary>
+    public bool HasSecretValue(RolloutSettingChange change) => prefixes.Any(prefix => SettingPrefix.CanMatch(prefix, change.Key))
+        && (DefinesSecret(change.Key, change.Before?.ToBytes()) || DefinesSecret(change.Key, change.After?.ToBytes()));
 
-    /// <summary>Returns whether <see cref="RefreshLevelAsync"/> must precede a command.</summary>
-    public bool DependsOnLevel(Command command) => Level < FeatureLevels.SecretSpellings && command switch
-    {
-        { PutConfig: { } put } => DependsOnLevel(put),
-        { Transaction: { } all } => PutsOf(command).Any(DependsOnLevel) || all.Compares.Any(compare => IsOtherSpelling(compare.Key)),
-        // An erasure rewrites the records of rollouts.
-        _ => command.CompactConfig is { Key.Length: > 0 },
-    };
-
-    private bool DependsOnLevel(PutConfig put) => ReleaseNames.IsRelease(put.Key) ? !StoredRollout.IsDraftKey(put.Key) : IsOtherSpelling(put.Key);
-
-    /// <summary>Reads the level from a quorum, because a stale level would leave a secret unencrypted.</summary>
-    /// <returns>The error if the level is unknown, and otherwise null.</returns>
-    public async Task<QueryAnswer?> RefreshLevelAsync(GroupGateway group, CancellationToken cancellationToken)
+    /// <summary>
+    /// Reads from a quorum whether the cluster encrypts secrets. An instance whose key file is unusable would otherwise
+    /// store a secret as plaintext.
+    /// </summary>
+    /// <returns>The error if the read failed, and otherwise null.</returns>
+    public async Task<QueryAnswer?> ReadRecordedKeyAsync(GroupGateway group, CancellationToken cancellationToken)
     {
         Query query = new() { Identity = FailedRolloutCanceler.Cluster.Identity, InspectSecrets = new InspectSecrets() };
         QueryAnswer response = await group.QueryAsync(query, cancellationToken);
-        for (int known = Level; known < response.FeatureLevel; known = Level)
-            Interlocked.CompareExchange(ref _level, response.FeatureLevel, known);
-        Options?.Pending?.Observe(response);
-        // Only an earlier version rejects the query as invalid.
-        return response.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : response;
+        if (response.Error != ErrorCode.Ok)
+            return response;
+
+        Options?.Unusable?.SetRecordedKeyId(response.SecretPrefixes?.KeyId ?? 0);
+        return null;
     }
 
     /// <summary>Returns whether a comparison needs the <see cref="EncryptedValueComparer"/>.</summary>
-    /// <remarks>It applies before the encryption does, because the upgrade can be confirmed at any moment.</remarks>
-    public bool MightCompareCiphertext(Compare compare) => compare.TargetCase == Compare.TargetOneofCase.Value
-        && Level >= FeatureLevels.ValidationGuards && IsOtherSpelling(compare.Key) && IsKeyInUse;
+    public bool MightCompareCiphertext(Compare compare) => compare.TargetCase == Compare.TargetOneofCase.Value && IsOtherSpelling(compare.Key) && IsKeyInUse;
 
     /// <summary>Returns whether a key can be secret although it does not literally begin with a prefix.</summary>
-    private bool IsOtherSpelling(string key) => prefixes.Any(prefix => SettingPrefix.CanMatch(prefix, key)) && !BeginsWithAny(key, prefixes);
+    private bool IsOtherSpelling(string key) => prefixes.Any(prefix => SettingPrefix.CanMatch(prefix, key)) && !HasPrefix(key);
 
     /// <summary>Returns a secret key whose value an applied command stored as plaintext, or null.</summary>
     public string? FindUnencrypted(Command proposed, CommandResult result) => proposed switch
@@ -164,12 +140,12 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     {
         if (SecretKey.IsEncrypted(put.Value.Span))
             return null;
-        if (IsDeclared(put.Key, put.Value.Span))
+        if (DefinesSecret(put.Key, put.Value.Span))
             return put.Key;
         if (!ReleaseNames.IsRelease(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { State: RolloutState.Out } rollout)
             return null;
 
-        return rollout.Changes.FirstOrDefault(change => change.After is not null && IsDeclared(change.Key, change.After.ToBytes()))?.Key;
+        return rollout.Changes.FirstOrDefault(change => change.After is not null && DefinesSecret(change.Key, change.After.ToBytes()))?.Key;
     }
 
     public bool IsSecret(string key) => Keys.Count > 0 && CountsAsSecret(key);
@@ -293,7 +269,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         if (SecretKey.IsEncrypted(put.Value.Span))
             return true;
 
-        return Level >= FeatureLevels.SecretSpellings && DefinesSecret(put.Key, put.Value.Span);
+        return DefinesSecret(put.Key, put.Value.Span);
     }
 
     /// <summary>
@@ -312,9 +288,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     }
 
     /// <summary>Returns whether a key literally begins with a secret prefix, even without an encryption key.</summary>
-    public bool HasPrefix(string key) => BeginsWithAny(key, Prefixes);
-
-    public static bool BeginsWithAny(string key, IReadOnlyList<string> some) => some.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+    public bool HasPrefix(string key) => prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
 
     // A settings rollout can contain secret values, so it counts as secret whenever any silo has an encryption key.
     private bool CountsAsSecret(string key) =>
@@ -336,7 +310,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
 
     // A rollout's record can contain secret values, even if no encryption key is configured.
     private bool IsMarked(ConfigEntry? entry) =>
-        entry is not null && (IsEncrypted(entry) || IsDeclared(entry.Key, entry.Value.Span) || ReleaseNames.IsRelease(entry.Key));
+        entry is not null && (IsEncrypted(entry) || DefinesSecret(entry.Key, entry.Value.Span) || ReleaseNames.IsRelease(entry.Key));
 
     private bool NeedsEncryption(ConfigEntry entry) =>
         Keys.Count > 0 && !IsEncrypted(entry) && !ReleaseNames.IsRelease(entry.Key) && MustEncrypt(new PutConfig { Key = entry.Key, Value = entry.Value });
@@ -352,7 +326,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         if (Keys.Count == 0 && Offline is not null)
             return Offline.CheckRead(unreadable.Key);
         uint id = SecretKey.IdOf(unreadable.Value.Span);
-        bool isKnownElsewhere = keys().All(key => key.Id != id) && others().Any(other => other.Key == id);
+        bool isKnownElsewhere = Keys.All(key => key.Id != id) && others().Any(other => other.Key == id);
         return (isKnownElsewhere ? ErrorCode.StorageUnavailable : ErrorCode.Internal,
             $"The secret value of {unreadable.Key} cannot be decrypted. This server lacks the key that encrypted it, or the value was altered. "
             + (Options?.Configured?.Problem is null ? "Check Coordinator:Secrets:KeyFile." : "The file in Coordinator:Secrets:KeyFile cannot be used."));
@@ -364,7 +338,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         if (!IsEncrypted(entry))
             return true;
         uint id = SecretKey.IdOf(entry!.Value.Span);
-        if (keys().FirstOrDefault(key => key.Id == id)?.Decrypt(entry.Key, entry.Value.Span) is not { } value)
+        if (Keys.FirstOrDefault(key => key.Id == id)?.Decrypt(entry.Key, entry.Value.Span) is not { } value)
             return false;
         entry.Value = UnsafeByteOperations.UnsafeWrap(value);
         return true;

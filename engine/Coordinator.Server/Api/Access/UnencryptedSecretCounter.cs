@@ -42,13 +42,13 @@ internal sealed class UnencryptedSecretCounter(IReadOnlyList<GroupGateway> group
         UnencryptedSecrets[] found = [.. _found.OfType<UnencryptedSecrets>().Where(some => some.Count > 0)];
         if (found.Length == 0)
             return null;
-        string remedy = options.RemedyFor(found.SelectMany(some => some.Keys), Math.Max(found[0].Level, statuses[0].Upgrade?.Level ?? 0));
-        return new SiloWarning { Code = "SecretsUnencrypted", Detail = $"{UnencryptedSecrets.Describe(found.Sum(some => some.Count), named)} {remedy}" };
+        string description = UnencryptedSecrets.Describe(found.Sum(some => some.Count), named);
+        return new SiloWarning { Code = "SecretsUnencrypted", Detail = $"{description} {options.Remedy}" };
     }
 
     private async Task CountAsync(int group, long revision, CancellationToken timeout)
     {
-        string[] prefixes = [.. options.DeclaredPrefixes.Where(prefix => (GroupOfName.OfPrefix(prefix, groups.Count) ?? group) == group)];
+        string[] prefixes = [.. options.Prefixes.Where(prefix => (GroupOfName.OfPrefix(prefix, groups.Count) ?? group) == group)];
         if (prefixes.Length == 0 || _found[group]?.Revision == revision || !groups[group].IsReady)
             return;
         _found[group] = await UnencryptedSecrets.FindAsync(new() { Prefixes = { prefixes } }, QueryAsync) ?? _found[group];

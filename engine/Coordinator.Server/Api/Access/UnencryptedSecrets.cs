@@ -7,8 +7,7 @@ namespace Coordinator.Server.Access;
 /// <summary>The secrets that a group stores as plaintext.</summary>
 /// <param name="Keys">The first few of their keys.</param>
 /// <param name="Revision">The revision at which they were counted.</param>
-/// <param name="Level">The group's feature level.</param>
-internal sealed record UnencryptedSecrets(long Count, IReadOnlyList<string> Keys, long? Revision, int Level)
+internal sealed record UnencryptedSecrets(long Count, IReadOnlyList<string> Keys, long? Revision)
 {
     /// <summary>Finds the secrets, or returns null if the group is unavailable.</summary>
     public static async Task<UnencryptedSecrets?> FindAsync(InspectSecrets inspect, Func<Query, Task<QueryAnswer>> query)
@@ -25,7 +24,7 @@ internal sealed record UnencryptedSecrets(long Count, IReadOnlyList<string> Keys
             if (read.Entries is [var entry] && SettingPrefixMatcher.Matches(inspect.Prefixes, key, entry.Value.Span))
                 parents.Add(key);
         }
-        return new UnencryptedSecrets(found.Count + parents.Count, [.. parents, .. isCounted[true]], found.Position?.Revision, found.FeatureLevel);
+        return new UnencryptedSecrets(found.Count + parents.Count, [.. parents, .. isCounted[true]], found.Position?.Revision);
     }
 
     public static string Describe(long count, IReadOnlyCollection<string> keys) =>

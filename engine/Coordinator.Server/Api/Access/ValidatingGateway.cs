@@ -44,6 +44,8 @@ internal sealed class ValidatingGateway(
 
     public ClusterStatusReader Status => field ??= new(gateways, options.Secrets);
 
+    private string Remedy => options.Offline is { Keys.Count: 0 } ? "To encrypt a secret, write it again with --key-file." : options.Secrets.Remedy;
+
     /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
     public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
 
@@ -70,8 +72,8 @@ internal sealed class ValidatingGateway(
 
         long startedAt = begunAt ?? RequestMetrics.Begin();
         Command.OperationOneofCase operation = command.OperationCase;
-        Task<CommandAnswer> execution = NeedsCurrentSecretRules(command)
-            ? RefreshAndExecuteAsync(requestedGroup, command, caller, isCounted, abandoned)
+        Task<CommandAnswer> execution = NeedsRecordedKey(command)
+            ? ReadKeyAndExecuteAsync(requestedGroup, command, caller, isCounted, abandoned)
             : ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned);
         return RequestMetrics.MeasureAsync(startedAt, operation, execution, response => response.Result.Error);
     }
@@ -90,28 +92,17 @@ internal sealed class ValidatingGateway(
         command.SecretPrefixes = _secrets.PrefixesFor(command);
     }
 
-    /// <summary>Returns whether the group's feature level decides how a command's secrets are handled.</summary>
-    private bool NeedsCurrentSecretRules(Command command)
+    private bool NeedsRecordedKey(Command command) =>
+        _secrets.NeedsRecordedKey && (command.SecretPrefixes is not null || RolloutRecordSanitizer.AreIn(command));
+
+    /// <summary>Executes a write after determining whether the cluster encrypts secrets.</summary>
+    private async Task<CommandAnswer> ReadKeyAndExecuteAsync(int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned)
     {
-        if (options.Secrets.Pending is { } pending && DependsOn(pending, command))
-            return true;
-
-        return _secrets.DependsOnLevel(command);
-    }
-
-    private bool DependsOn(ConfiguredSecretOptions pending, Command command) =>
-        SecretValueProtector.Affects(command, options.Secrets.DeclaredPrefixes)
-        || SecretValueProtector.Affects(command, pending.CheckedPrefixes)
-        || RolloutRecordSanitizer.AreIn(command);
-
-    /// <summary>Executes a write after determining which rules for secrets already apply to it.</summary>
-    private async Task<CommandAnswer> RefreshAndExecuteAsync(int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned)
-    {
-        // An invalid command needs no refresh, because ExecuteCheckedAsync rejects it.
+        // An invalid command needs no read, because ExecuteCheckedAsync rejects it.
         bool isValid = CommandRules.CheckFromClient(command) is null;
         if (isValid && GroupRules.Route(command, requestedGroup, Groups) is { Refusal: null } route)
         {
-            if (await _secrets.RefreshLevelAsync(gateways[route.Group], abandoned) is { } failed)
+            if (await _secrets.ReadRecordedKeyAsync(gateways[route.Group], abandoned) is { } failed)
                 return new CommandAnswer { Result = new CommandResult { Error = failed.Error }, Message = failed.Message };
         }
 
@@ -149,7 +140,7 @@ internal sealed class ValidatingGateway(
     /// <summary>Runs the steps of a valid command. A step that does not apply to a lock allocates nothing.</summary>
     private async Task<CommandAnswer> ExecuteInGroupAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned)
     {
-        Command corrected = RolloutRecordSanitizer.AreIn(command) ? await CorrectRolloutRecordsAsync(group, command, caller, abandoned) : command;
+        Command corrected = RolloutRecordSanitizer.AreIn(command) ? await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command) : command;
         await EraseFromRolloutRecordsAsync(group, command, caller, abandoned);
 
         Command encrypted = _secrets.Protect(corrected);
@@ -160,17 +151,6 @@ internal sealed class ValidatingGateway(
             response = await FeatureFlagWriteAdvisor.AdviseAsync(this, command, response, options.Offline is not null, abandoned);
 
         return await DescribeResultAsync(group, command, encrypted, caller, response, abandoned);
-    }
-
-    private async Task<Command> CorrectRolloutRecordsAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned)
-    {
-        Command corrected = await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command, group.Group);
-
-        // A corrected drop can restore secrets that the client's command did not contain.
-        if (command.AuditAction == AuditAction.DropRollout && _secrets.Check(corrected) is { } problem)
-            throw Client.CoordinatorExceptionFactory.Of(problem.Code, problem.Message);
-
-        return corrected;
     }
 
     private Task EraseFromRolloutRecordsAsync(GroupGateway group, Command command, Caller caller, CancellationToken abandoned) =>
@@ -223,10 +203,9 @@ internal sealed class ValidatingGateway(
         if (_secrets.FindUnencrypted(proposed, response.Result) is not { } key)
             return response;
 
-        string remedy = RemedyFor([key], _secrets.Level);
         if (!Interlocked.Exchange(ref _hasLoggedPlaintext, true))
-            logger.SecretNotEncrypted(key, remedy);
-        return new CommandAnswer(response) { SecretWarning = $"The secret {key} is stored unencrypted. {remedy}" };
+            logger.SecretNotEncrypted(key, Remedy);
+        return new CommandAnswer(response) { SecretWarning = $"The secret {key} is stored unencrypted. {Remedy}" };
     }
 
     /// <summary>A rollback restores the stored bytes, which are plaintext if they predate the encryption key.</summary>
@@ -239,13 +218,10 @@ internal sealed class ValidatingGateway(
         if (await UnencryptedSecrets.FindAsync(restored, ReadAsync) is not { Count: > 0 } found)
             return response;
 
-        return new(response) { SecretWarning = $"After the rollback, {UnencryptedSecrets.Describe(found.Count, [])} {RemedyFor(found.Keys, found.Level)}" };
+        return new(response) { SecretWarning = $"After the rollback, {UnencryptedSecrets.Describe(found.Count, [])} {Remedy}" };
 
         Task<QueryAnswer> ReadAsync(Query query) => group.QueryAsync(new Query(query) { Identity = FailedRolloutCanceler.Cluster.Identity }, abandoned);
     }
-
-    private string RemedyFor(IEnumerable<string> keys, int level) =>
-        options.Offline is { Keys.Count: 0 } ? "To encrypt a secret, write it again with --key-file." : options.Secrets.RemedyFor(keys, level);
 
     /// <inheritdoc cref="ExecuteAsync"/>
     /// <param name="showsSecrets">False if the values of secret keys will not be shown to any caller.</param>
@@ -296,9 +272,6 @@ internal sealed class ValidatingGateway(
             ErrorCode.PermissionDenied => new QueryAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, query) },
             ErrorCode.Ok when query.ListConfig is { CountOnly: true } count =>
                 new QueryAnswer(response) { SecretPrefixes = _secrets.PrefixesAround(count.Prefix) },
-            // The query is valid, so only a server of an earlier version rejects it as invalid.
-            ErrorCode.InvalidRequest when query.ListConfigHistory is not null && options.Offline is null =>
-                new QueryAnswer(response) { Message = "A server that runs an earlier version cannot list this history. Upgrade all servers." },
             _ => _secrets.Reveal(response, showsSecrets),
         };
     }

@@ -1,7 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Replica.State;
 using Coordinator.Server.Access;
 using Google.Protobuf;
 
@@ -75,7 +74,7 @@ internal sealed class CanaryInstanceRegistry(ValidatingGateway gateway, GroupGat
 
         if (canary.Releases.Count == 0)
             await WriteAsync([Step.Delete(key)]);
-        else if (stored is not null || (await IsSupportedAsync() && await HasRoomAsync()))
+        else if (stored is not null || await HasRoomAsync())
             await WriteAsync([Step.Put(key, canary.ToByteArray(), "application/x-protobuf")]);
     }
 
@@ -132,11 +131,6 @@ internal sealed class CanaryInstanceRegistry(ValidatingGateway gateway, GroupGat
     /// <summary>Returns the recorded canaries by instance ID.</summary>
     private async Task<Dictionary<string, ReportInstance>> ListAsync() => (await _store.ListAsync(Folder, abandoned))
         .ToDictionary(entry => entry.Key[Folder.Length..], entry => Parse(entry.Value.Span) ?? new ReportInstance(), StringComparer.Ordinal);
-
-    // A server of an earlier version would forward a canary's final report without deleting its key.
-    private async Task<bool> IsSupportedAsync() =>
-        await group.AdministerAsync(new ClusterRequest { Group = group.Group, Describe = new DescribeGroup() }, abandoned)
-            is { Error: ErrorCode.Ok, Group.FeatureLevel: >= FeatureLevels.ValidationGuards };
 
     private async Task<bool> HasRoomAsync() =>
         await group.QueryAsync(new Query { Identity = Cluster, Serializable = true, ListConfig = new() { Prefix = Folder, CountOnly = true } }, abandoned)

@@ -47,9 +47,7 @@ internal static class FailedRolloutCanceler
     /// Verifies an instance's claim that it uses a rollout. The rollout must exist, must not have been published to all
     /// instances yet, and must target the instance.
     /// </summary>
-    /// <param name="instance">
-    /// The instance, or null if the leader runs an earlier version that does not name it.
-    /// </param>
+    /// <param name="instance">The instance, or null to check only that the rollout is active.</param>
     /// <returns>The rollout, or null if the claim is false.</returns>
     public static async Task<StoredRollout?> FindActiveAsync(
         GatewayRolloutStore store, string key, string id, ReportInstance? instance, CancellationToken abandoned)
@@ -65,11 +63,11 @@ internal static class FailedRolloutCanceler
     }
 
     /// <summary>Returns the caller under which the audit log records a drop that an instance caused.</summary>
-    private static Caller OnBehalfOf(ReportInstance? instance) => new(new Identity(Cluster.Identity)
+    private static Caller OnBehalfOf(ReportInstance instance) => new(new Identity(Cluster.Identity)
     {
-        Name = instance is { Identity.Length: > 0 }
+        Name = instance.Identity.Length > 0
             ? InstanceReportHandler.Qualify(Cluster.Identity.Name, $"reported by {instance.Identity}")
             : Cluster.Identity.Name,
-        Address = instance?.Address ?? "",
+        Address = instance.Address,
     });
 }

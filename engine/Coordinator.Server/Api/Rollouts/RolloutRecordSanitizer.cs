@@ -1,7 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
-using Coordinator.Replica.State;
 using Coordinator.Server.Access;
 using Google.Protobuf;
 
@@ -66,42 +65,21 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
     /// <summary>
     /// Returns a corrected copy of the command. The original is not modified, because it may be sent again.
     /// </summary>
-    /// <exception cref="CoordinatorException">The current record or the feature level could not be read.</exception>
-    public async Task<Command> CorrectAsync(Command command, int group)
+    /// <exception cref="CoordinatorException">The current record could not be read.</exception>
+    public async Task<Command> CorrectAsync(Command command)
     {
         Command corrected = command.Clone();
-        if (command.AuditAction == AuditAction.DropRollout)
-            await CompleteDropAsync(corrected.Transaction);
         foreach (PutConfig put in SecretValueProtector.PutsOf(corrected).Where(put => ReleaseNames.IsRelease(put.Key)))
         {
             if (StoredRollout.Read(put.Key, put.Value.Span) is not { } claimed)
                 continue;
             StoredRollout rollout = caller.Identity.Operator ? claimed : await AttributeAsync(put.Key, claimed);
-            if (rollout.Changes.Any(IsSecret) && await CanWithholdSecretsAsync(group))
+            if (rollout.Changes.Any(IsSecret))
                 rollout = WithoutSecrets(rollout, IsSecret);
             if (rollout != claimed)
                 put.Value = ByteString.CopyFrom(rollout.ToBytes());
         }
         return corrected;
-    }
-
-    /// <summary>
-    /// Replaces the reversal in a drop by a client that ignores <see cref="StoredRollout.PublishedRevision"/>. After
-    /// <see cref="RolloutSecretEraser"/> has rewritten the record, that client considers all settings changed since.
-    /// </summary>
-    private async Task CompleteDropAsync(Transaction drop)
-    {
-        PutConfig record = drop.Then[0].Put;
-        if (StoredRollout.Read(record.Key, record.Value.Span) is not { PublishedRevision: null } claimed
-            || await ReadRecordAsync(record.Key) is not { State: RolloutState.Published, PublishedRevision: { } revision } stored || stored.Id != claimed.Id)
-        {
-            return;
-        }
-        IReadOnlyList<RolloutSettingChange> reversal =
-            await RolloutSettingsReader.FindReversalAsync(new GatewayRolloutStore(gateway, caller), stored, revision, abandoned);
-        drop.Compares.AddRange([.. reversal.Select(change => Check.ModifyRevision(change.Key).Is(change.Revision).Compare).Except(drop.Compares)]);
-        drop.Then.Clear();
-        drop.Then.AddRange([new ConfigOperation { Put = record }, .. reversal.Select(change => change.ToStep().Operation)]);
     }
 
     private async Task<StoredRollout?> ReadRecordAsync(string key) =>
@@ -141,17 +119,4 @@ internal sealed class RolloutRecordSanitizer(ValidatingGateway gateway, Caller c
     }
 
     private bool IsSecret(RolloutSettingChange change) => gateway.Secrets.Protects(change);
-
-    /// <summary>
-    /// Returns whether the upgrade is confirmed. Until then, the cluster can return to a version that needs all values
-    /// in the record to revert a rollout.
-    /// </summary>
-    private async Task<bool> CanWithholdSecretsAsync(int group)
-    {
-        ClusterAnswer response = await gateway.AdministerAsync(
-            new ClusterRequest { Group = group, Describe = new DescribeGroup() }, FailedRolloutCanceler.Cluster, abandoned);
-        return response.Error == ErrorCode.Ok
-            ? response.Group.FeatureLevel is not (> 0 and < FeatureLevels.GuardedReleases)
-            : throw CoordinatorExceptionFactory.Of(response.Error, response.Message);
-    }
 }

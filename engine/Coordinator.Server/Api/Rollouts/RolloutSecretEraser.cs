@@ -2,7 +2,6 @@ using Coordinator.Client;
 using Coordinator.Client.Rollouts;
 using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Replica.State;
 using Coordinator.Server.Access;
 
 namespace Coordinator.Server.Rollouts;
@@ -26,9 +25,9 @@ internal static class RolloutSecretEraser
     {
         // This query requires the same permission as the erasure.
         QueryAnswer state = await group.QueryAsync(new Query { Identity = caller.Identity, InspectSecrets = new InspectSecrets() }, abandoned);
-        if (state.Error is not (ErrorCode.Ok or ErrorCode.InvalidRequest or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated))
+        if (state.Error is not (ErrorCode.Ok or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated))
             throw CoordinatorExceptionFactory.Of(state.Error, state.Message);
-        if (state.FeatureLevel >= FeatureLevels.HistoryErasure
+        if (state.Error == ErrorCode.Ok
             && !await TryRewriteAsync(group, ReleaseNames.FolderOfGroup(group.Group, groups), secrets, Rewrite, abandoned))
         {
             throw CoordinatorExceptionFactory.Of(

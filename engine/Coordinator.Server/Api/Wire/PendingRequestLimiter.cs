@@ -61,7 +61,7 @@ internal sealed class PendingRequestLimiter(HttpInterfaceOptions options)
 
     /// <summary>
     /// Replaces an oversized query response with an error. The client would close the connection if it received a
-    /// response above its size limit. A replica that runs an earlier version can produce such a response.
+    /// response above its size limit.
     /// </summary>
     /// <returns>The size of the error response.</returns>
     public static int RejectTooLarge(ServerFrame response, int bytes)

@@ -18,7 +18,7 @@ export const otherSilos = () => [...others].sort((one, other) => (other.link ===
 /** Returns the warnings of all servers as { silo, code, detail }. `silo` is null for a single server. */
 export function warningsOf({ silos, warnings }) {
   const telling = (silos ?? []).filter(silo => silo.warnings);
-  // An older server version reports only its own warnings.
+  // The warnings of a single server are only at the top level.
   if (telling.length === 0) return (warnings ?? []).map(warning => ({ silo: null, ...warning }));
   return telling.flatMap(({ silo, warnings: told }) => told.map(warning => ({ silo, ...warning })));
 }

@@ -129,7 +129,7 @@ function describeAction({ verb, route, effect }, failures, jobs, refresh) {
 
 const RETAINED_FAILURES = 50;
 
-/** Reports that a job's list of failures is or might be incomplete. Below feature level 15, drops are not counted. */
+/** Reports that a job's list of failures is or might be incomplete. Drops from before feature level 15 were not counted. */
 export function droppedNote(name, listed, dropped) {
   if (dropped > 0) return note('warn', `The list of ${name} was full, so the cluster dropped ${plural(dropped, 'earlier failure')}.`);
   return listed === RETAINED_FAILURES && note('warn', `The list of ${name} is full, and retains only the latest ${listed} failures.`);

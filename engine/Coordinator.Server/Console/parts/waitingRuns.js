@@ -23,8 +23,7 @@ export const canRetry = job => Boolean(job.run) && canStart(job.run.retryStarts,
 /** Cancels the waiting run for one due time, or all waiting runs of the job. */
 export const cancelWaiting = (name, dueAt) => send('POST', `${pathOf('jobs', name)}/cancel-waiting`, { dueAt });
 
-const lacksCancel = job =>
-  job.cancelable ? lacks(may('hold', 'lock', job.name), 'hold') : 'Canceling a waiting run requires feature level 15.';
+const lacksCancel = job => lacks(may('hold', 'lock', job.name), 'hold');
 
 function kindOf(run) {
   if (run.rerun) return 'rerun';

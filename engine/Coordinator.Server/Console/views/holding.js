@@ -25,7 +25,7 @@ export function holdingView({ parts: [kind, name], refresh }) {
     watch: kind === 'election' ? { path, query: { observe: true } } : null,
     async load(signal) {
       const resource = await find(path, {}, signal);
-      // Older server versions do not have this endpoint.
+      // The current holders are shown even if the history cannot be read.
       const past = await read('v1/holdings/past', { kind, name, limit: PAST_SHOWN }, signal).then(
         page => page.holdings.filter(item => item.end !== 'held'),
         () => [],

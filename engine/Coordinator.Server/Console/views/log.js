@@ -16,7 +16,7 @@ const SHOWN = 200;
 
 const HOUR_MS = 3600000;
 
-/** `at` is available from feature level 10. */
+/** A record that was stored below feature level 10 has no `at`. */
 const whenOf = item => when(item.at) || `${duration(item.agoSeconds)} ago`;
 
 const originOf = ({ caller, sessionMetadata, address }) =>

@@ -9,10 +9,6 @@ namespace Coordinator.Server.Instances;
 /// <remarks>
 /// Invariants: only code selects direct connections for an existing cluster, and only code overrides that choice. The
 /// hosting platform affects only a new cluster.
-/// <para>
-/// An earlier version deletes the row of the <see cref="PrimaryInstanceRow"/> if it starts without a configured mode.
-/// This version therefore records an explicit choice of direct connections, and undoes a deletion without that record.
-/// </para>
 /// </remarks>
 internal sealed class ConnectionModeResolver(InstanceOptions options, ILogger log)
 {

@@ -6,8 +6,7 @@ namespace Coordinator.Server.Orleans;
 
 /// <summary>A call that activates any grain and postpones its collection, without running a grain method.</summary>
 /// <remarks>
-/// The call disposes an enumerator that does not exist. Orleans implements that method for every grain, so the grain
-/// can also be on a silo that has an earlier version of Coordinator.
+/// The call disposes an enumerator that does not exist. Orleans implements that method for every grain.
 /// </remarks>
 internal static class ActivationProbe
 {

@@ -16,7 +16,7 @@ internal sealed class EncryptionKeyIdInitializer(LocalSiloCapabilityReporter lim
 {
     public void Participate(ISiloLifecycle lifecycle)
     {
-        uint inCode = SecretKey.IdOfFirst(options.Value.SecretKeys);
-        limits.SecretKey = () => inCode != 0 ? inCode : options.Value.Secrets.ConfiguredKeyId;
+        uint id = SecretKey.IdOfFirst(options.Value.Secrets.Keys);
+        limits.SecretKey = () => id;
     }
 }

@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-using System.Text;
 using Coordinator.Peers.Storage;
 using Npgsql;
 using Orleans.Runtime;
@@ -42,12 +40,6 @@ internal static class InstanceKeyTable
     /// <summary>Whether PostgreSQL was restarted or replaced since the last heartbeat of a writer.</summary>
     public const string IsOtherServerSql = $"EXISTS (SELECT FROM {Table} WHERE hash = 'server' AND seen_at <> {ServerSql})";
 
-    /// <summary>
-    /// The <c>WITH</c> queries that write the deadline by which a starting instance of an earlier version judges a
-    /// silo, if the query <c>alive</c> has a row. The key is <c>$5</c>.
-    /// </summary>
-    public static readonly string WriteDeadlineSql = UpsertSql("SELECT $5, now() + interval '6.5 seconds' FROM alive");
-
     /// <summary>The heartbeat of the primary instance while instances communicate through the database.</summary>
     public static readonly string PrimaryHeartbeatSql = $"coalesce({LatestSql("seen_at", "'primary'")}, 'epoch')";
 
@@ -85,8 +77,6 @@ internal static class InstanceKeyTable
 
     public static string WriterHeartbeatKey(SiloAddress silo) =>
         FormattableString.Invariant($"primary {silo.Endpoint.Address} {silo.Endpoint.Port} {silo.Generation}");
-
-    public static byte[] DeadlineKey(SiloAddress silo) => SHA256.HashData(Encoding.UTF8.GetBytes($"heartbeat {silo.ToParsableString()}"));
 
     /// <summary>Writes the row that <see cref="IsYieldRequestedSql"/> reads.</summary>
     public static async Task RequestYieldAsync(ConnectionSource database, SiloAddress silo, CancellationToken cancellationToken)

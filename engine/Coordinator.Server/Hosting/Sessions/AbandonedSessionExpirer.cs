@@ -95,7 +95,7 @@ internal sealed class AbandonedSessionExpirer : IAsyncDisposable
         if (result.Error == ErrorCode.Ok)
             _log.SessionAbandoned(result.SessionId, group);
 
-        // After a permanent error, such as a feature level that is too low, the session expires after its TTL.
+        // After a permanent error, the session expires after its TTL.
         return !ErrorCodeClassifier.IsTransient(result.Error);
     }
 }

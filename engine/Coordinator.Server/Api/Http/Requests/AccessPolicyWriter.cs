@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Coordinator.Replica.State;
 
 namespace Coordinator.Server.Http;
 
@@ -13,8 +12,7 @@ namespace Coordinator.Server.Http;
 /// policy. The request is safe to retry.
 /// </remarks>
 /// <param name="execute">Executes a command in a group. The flag is true until a group has stored the policy.</param>
-internal sealed class AccessPolicyWriter(
-    int groups, Func<ClusterRequest, Task<ClusterAnswer>> administer, Func<int, Command, bool, Task<CommandAnswer>> execute)
+internal sealed class AccessPolicyWriter(int groups, Func<int, Command, bool, Task<CommandAnswer>> execute)
 {
     public static PutAccessPolicy Read(RequestFields fields)
     {
@@ -30,10 +28,6 @@ internal sealed class AccessPolicyWriter(
     /// <returns>The error, or a result with the policy's new version.</returns>
     public async Task<CommandAnswer> WriteAsync(PutAccessPolicy put)
     {
-        // Check that all groups support quotas. Skip the check for an invalid policy, so that the caller gets the
-        // validation error instead.
-        if (put.Policy.Quotas.Count > 0 && AccessRules.Check(put.Policy) is null && await FindQuotaRejectionAsync() is { } notYet)
-            return Failed(notYet.Error, notYet.Message);
         int group = 0, taken = 0;
         while (group < groups)
         {
@@ -62,30 +56,5 @@ internal sealed class AccessPolicyWriter(
         string why = rejection.Message.Length > 0 ? rejection.Message : ErrorText.Of(rejection.Result.Error);
         return $"The policy was not applied to all groups: {who}, but group {group} responded: {why} Send the policy again, "
             + $"without \"version\" or with the current version from GET /v1/access.";
-    }
-
-    /// <summary>
-    /// Checks that every group's feature level supports quotas, and returns an error if any group's level is too low. A
-    /// leader that runs an earlier server version would silently drop the policy's quotas. The required feature level
-    /// guarantees that no member of the group runs such a version (safety rule 25).
-    /// </summary>
-    private async Task<ClusterAnswer?> FindQuotaRejectionAsync()
-    {
-        for (int group = 0; group < groups; group++)
-        {
-            ClusterAnswer response = await administer(new ClusterRequest { Group = group, Describe = new DescribeGroup() });
-            if (response.Error != ErrorCode.Ok)
-                return response;
-            if (response.Group.FeatureLevel is > 0 and < FeatureLevels.Quotas and var level)
-            {
-                return new ClusterAnswer
-                {
-                    Error = ErrorCode.MemberNotUpgraded,
-                    Message = $"Quotas require feature level {FeatureLevels.Quotas}, but group {group} is at level {level}. "
-                        + $"Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {FeatureLevels.Quotas}).",
-                };
-            }
-        }
-        return null;
     }
 }

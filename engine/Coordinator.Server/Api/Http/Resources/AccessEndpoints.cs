@@ -41,7 +41,7 @@ internal sealed class AccessEndpoints(ValidatingGateway gateway)
         // Once the first group has stored the policy, continue even if the caller disconnects. Only the first command
         // counts against the caller's request quota.
         CommandAnswer response = await new AccessPolicyWriter(
-            gateway.Groups, request => gateway.AdministerAsync(request, caller, context.RequestAborted),
+            gateway.Groups,
             (group, command, isFirst) => gateway.ExecuteAsync(group, command, caller, isFirst ? context.RequestAborted : CancellationToken.None, isFirst))
             .WriteAsync(put);
         await (response.Result.Error == ErrorCode.Ok

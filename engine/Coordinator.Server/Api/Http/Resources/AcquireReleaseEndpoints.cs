@@ -90,8 +90,7 @@ internal sealed class AcquireReleaseEndpoints(
                 fields.Microseconds("lockDelaySeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.LockDelayMax) ?? 0,
             Concurrent = fields.Choice("concurrent", "false", "true") == "true",
         };
-        // Leave the maximum hold time unset if it is zero, because a leader that runs the previous server version
-        // rejects an explicit zero.
+        // Zero means the same as no maximum hold time.
         if (fields.Microseconds("maxHoldSeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.HoldMax) is > 0 and var maxHoldUs)
             acquire.MaxHoldUs = maxHoldUs;
         switch (kind)

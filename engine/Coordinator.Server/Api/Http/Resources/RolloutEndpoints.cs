@@ -173,7 +173,7 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
                 : new RolloutChangeJson(
                     change.Key, KindOf(change.Before is null, change.After is null), change.Before?.Text, Base64Of(change.Before),
                     change.After?.Text, Base64Of(change.After),
-                    Sensitive: SecretSettingDetector.IsMasked(change.Key, change.Before?.Text, gateway.Secrets.IsDeclared(change))
+                    Sensitive: SecretSettingDetector.IsMasked(change.Key, change.Before?.Text, gateway.Secrets.HasSecretValue(change))
                         || SecretSettingDetector.Holds(change.Key, change.After?.Text) ? true : null))
             .Concat(rollout.Secrets?.Select(ToJson) ?? []);
 

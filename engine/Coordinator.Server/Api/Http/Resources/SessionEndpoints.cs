@@ -87,7 +87,7 @@ internal sealed class SessionEndpoints(ValidatingGateway gateway, HttpInterfaceO
             await ProblemDetailsWriter.WriteAsync(context, read.Error, read.Message);
             return;
         }
-        // The session was renewed even if the read failed. Omit the grants in that case, as earlier releases do.
+        // The session was renewed even if the read failed. Omit the grants in that case.
         await HttpResponseWriter.WriteAsync(context, ResponseJsonContext.Default.SessionResultJson, new(
             gateway.SessionsOf(fields).Format(session.Id), JsonValueFormatter.Seconds(response.TtlUs),
             Holdings: read.Error == ErrorCode.Ok ? SessionJson.HoldingsOf(read.Sessions[0]) : null));

@@ -41,11 +41,7 @@ internal sealed class SummaryEndpoints(ValidatingGateway gateway)
                 HttpResponseWriter.SetPositionHeaders(context, responses[0].Position);
             if (responses.Find(response => response.Error != ErrorCode.Ok) is { } failed)
             {
-                // The query is valid, so only a server of an earlier version rejects it as invalid.
-                string message = failed.Error == ErrorCode.InvalidRequest
-                    ? "A server that runs an earlier version cannot provide the summary. Upgrade all servers."
-                    : failed.Message;
-                await ProblemDetailsWriter.WriteAsync(context, failed.Error, message, failed.LeaderHint);
+                await ProblemDetailsWriter.WriteAsync(context, failed.Error, failed.Message, failed.LeaderHint);
                 return;
             }
         }

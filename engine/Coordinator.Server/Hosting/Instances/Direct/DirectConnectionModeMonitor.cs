@@ -110,7 +110,7 @@ internal sealed class DirectConnectionModeMonitor(
             await yields.RequestAsync(SiloAddress.New(endpoint, unreachable.Generation), cancellationToken);
     }
 
-    // A starved instance responds only to a stream, and an earlier version only to Orleans' handshake.
+    // A starved instance responds only to a stream, and one at its stream limit only to Orleans' handshake.
     private async Task<bool> IsRespondingAsync(IPEndPoint endpoint, CancellationToken cancellationToken) => (await Task.WhenAll(
         keys.IsRespondingAsync(endpoint, cancellationToken), keys.IsRespondingAsync(endpoint, cancellationToken, [InstanceStreamProtocol.Preamble]))).Contains(
             true);

@@ -27,14 +27,13 @@ internal sealed class InstanceHeartbeatExchanger(
     /// <summary>Changes with either heartbeat of the <c>member</c> row <c>m</c>, even if a clock is set back.</summary>
     private const string HeartbeatSql = "((extract(epoch FROM m.alive_at) + coalesce(extract(epoch FROM m.written_at), 0)) * 1000)::bigint";
 
-    private const string RenewSql = "UPDATE coordinator_orleans.member SET alive_at = CASE WHEN $6 THEN alive_at ELSE now() END";
+    private const string RenewSql = "UPDATE coordinator_orleans.member SET alive_at = CASE WHEN $5 THEN alive_at ELSE now() END";
 
     internal static readonly string ExchangeSql =
         $"""
         WITH by_place AS ({RenewSql} WHERE ctid = {MemberRowLookup.PlaceOf("$1", "$2", "$3", "$4")} RETURNING status),
         by_key AS ({RenewSql} WHERE NOT EXISTS (TABLE by_place) AND deployment = $1 AND (address, port, generation) = ($2, $3, $4) RETURNING status),
         alive AS (TABLE by_place UNION ALL TABLE by_key),
-        {InstanceKeyTable.WriteDeadlineSql},
         others AS MATERIALIZED (
             SELECT m.*, {InstanceKeyTable.WriterHeartbeatSql} AS written_at FROM ({MemberRowLookup.All("$1")}) AS m
             WHERE m.status <> 6 AND (m.address, m.port, m.generation) <> ($2, $3, $4))
@@ -69,7 +68,6 @@ internal sealed class InstanceHeartbeatExchanger(
     /// <summary>The interval of Orleans' own reads of the membership table, which are only a fallback.</summary>
     private static readonly TimeSpan FallbackRefreshInterval = TimeSpan.FromMinutes(5);
 
-    private readonly byte[] _deadlineKey = InstanceKeyTable.DeadlineKey(own.SiloAddress);
     private long _refreshedAt = Stopwatch.GetTimestamp();
     private long _exchangedAt;
     private long _completedAt;
@@ -109,7 +107,7 @@ internal sealed class InstanceHeartbeatExchanger(
     {
         ClusterMembershipSnapshot known = membership.CurrentSnapshot;
         _exchangedAt = Stopwatch.GetTimestamp();
-        await using PooledCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey, writer.IsSuspended);
+        await using PooledCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, writer.IsSuspended);
         await using NpgsqlDataReader row = await exchange.ExecutePreparedReaderAsync(cancellationToken);
         await row.ReadAsync(cancellationToken);
         int version = row[0] as int? ?? 0;
@@ -156,7 +154,7 @@ internal sealed class InstanceHeartbeatExchanger(
     {
         try
         {
-            await using PooledCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, _deadlineKey, writer.IsSuspended);
+            await using PooledCommand exchange = CreateCommand(ExchangeSql, own.SiloAddress, writer.IsSuspended);
             await using NpgsqlDataReader row = await exchange.ExecutePreparedReaderAsync(cancellationToken);
             return await row.ReadAsync(cancellationToken) && (SiloStatus?)(row[1] as int?) is not (null or SiloStatus.Dead);
         }

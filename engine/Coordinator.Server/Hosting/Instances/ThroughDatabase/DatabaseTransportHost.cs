@@ -230,12 +230,8 @@ internal sealed class DatabaseTransportHost : SiloHost
 
     private async Task CloseLinkAsync(MessageTableTransport table, PrimaryInstanceRow followed)
     {
-        // If the database stalled, the primary could not respond. A takeover would only prolong the outage.
-        bool hasTimedOut = _router.LinkEnded.IsCompleted && !table.Ended.IsCompleted && !table.HasStalled;
         if (!await _router.CloseLinkAsync(isStopping: false))
             return;
-        if (hasTimedOut)
-            _heartbeats.OnLinkTimedOut(followed);
         // Let the policy judge the reason before the link is opened again.
         if (table.PrimaryInstanceRow is { HasFailed: false } row && row.Address == followed.Address)
         {

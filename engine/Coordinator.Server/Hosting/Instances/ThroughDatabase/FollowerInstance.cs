@@ -12,10 +12,7 @@ internal sealed class FollowerInstance(InstanceLink link)
     /// <summary>The instance's report about itself, or null if it has sent none yet.</summary>
     public SiloFacts? Facts { get; set; }
 
-    /// <summary>The client name of a session of the instance. Versions before 0.4.0 report no other name.</summary>
-    public string? ClientName { get; set; }
-
-    public string Name => Facts is { Silo.Length: > 0 } facts ? facts.Silo : ClientName ?? "an instance whose name is not known yet";
+    public string Name => Facts is { Silo.Length: > 0 } facts ? facts.Silo : "an instance whose name is not known yet";
 
     /// <summary>Describes the followers of a cluster at the given feature level.</summary>
     public static FollowerSummary Summarize(IEnumerable<FollowerInstance> followers, int level)

@@ -103,7 +103,7 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
     /// <inheritdoc cref="FollowerSummary.Outdated"/>
     public IReadOnlyList<string> OutdatedInstances => _followers?.Outdated ?? [];
 
-    private uint SecretKeyId => SecretKey.IdOfFirst(_options.Interfaces.Secrets.EncryptionKeys);
+    private uint SecretKeyId => SecretKey.IdOfFirst(_options.Interfaces.Secrets.Keys);
 
     private uint AnnouncedKeyId => RemoteInstanceFacts.Select(facts => facts.SecretKey).Prepend(SecretKeyId).FirstOrDefault(key => key != 0);
 
@@ -141,14 +141,12 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
     public void OpenLink(MessageTableSocket socket, string primary)
     {
         InstanceLink link = new(socket, primary, begins: true, _context);
-        // A key from the configuration is announced only after it has become active.
-        Task? keyActivated = _options.Interfaces.Secrets.Pending?.Activated;
         link.Report(DescribeSelf());
         // Record the new primary instance before starting the link. The primary sends a status update immediately, and
         // this instance accepts status updates only from the recorded primary.
         _link = link;
         Reach(primary);
-        LinkEnded = RunLinkAsync(link, keyActivated);
+        LinkEnded = link.RunAsync();
     }
 
     /// <summary>Notifies the current primary instance, and every later one, that this instance is draining.</summary>
@@ -214,14 +212,6 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
             _remoteInstances.TryRemove(id, out _);
             RelayFollowerFacts();
         });
-    }
-
-    private async Task RunLinkAsync(InstanceLink link, Task? keyActivated)
-    {
-        Task running = link.RunAsync();
-        if (keyActivated is not null && await SingleThreadTaskCombinators.WhenAny(running, keyActivated) != running)
-            link.Report(DescribeSelf());
-        await running;
     }
 
     private IReadOnlyList<SiloFeatureLevel> GetFollowerLevels() =>
@@ -333,18 +323,7 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
             _fail(new StartupException(ExitCode.GroupNotStarted, $"The instances now belong to a different cluster, {id}."));
     }
 
-    private async Task ServeAsync(ForwardedCall call)
-    {
-        if (call.Request.KeepAlive is { } session && _remoteInstances.GetValueOrDefault(call.Silo) is { Facts.Silo: "", ClientName: null } unnamed
-            && unnamed.IsOutdated(LevelOf(_reported)))
-        {
-            Query query = new() { GetSession = new() { SessionId = session.SessionId }, Identity = session.Identity, Serializable = true };
-            ForwardedAnswer found = await RespondAsync(new ForwardedRequest { Group = call.Request.Group, Query = query }, call.Abandoned);
-            unnamed.ClientName = found.Query?.Sessions.FirstOrDefault()?.Metadata;
-            RelayFollowerFacts();
-        }
-        call.Reply(await RespondAsync(call.Request, call.Abandoned));
-    }
+    private async Task ServeAsync(ForwardedCall call) => call.Reply(await RespondAsync(call.Request, call.Abandoned));
 
     private Task<ForwardedAnswer> RespondAsync(ForwardedRequest request, CancellationToken abandoned) => _primaryPeers is { } kept
         ? request.Cluster?.Describe is { StatusOnly: true }

@@ -76,9 +76,6 @@ internal sealed class MessageTableTransport : IAsyncDisposable
     /// <summary>The primary instance's row as it was last read, or null if instances connect directly.</summary>
     public PrimaryInstanceRow? PrimaryInstanceRow => _primary;
 
-    /// <inheritdoc cref="MessageTableConnection.HasStalled"/>
-    public bool HasStalled => _shared.HasStalled;
-
     /// <summary>Completes at the next read of <see cref="PrimaryInstanceRow"/>.</summary>
     public Task Changed => _changed.Task;
 

@@ -13,12 +13,7 @@ namespace Coordinator.Server.Instances;
 /// <param name="isSuspended">Returns whether the local peer has lost its storage, which stops the heartbeats.</param>
 internal sealed class PrimaryHeartbeatMonitor(TimeSpan timeout, Func<bool> isSuspended)
 {
-    /// <summary>The time that a primary of an earlier version gets to reconnect to the database.</summary>
-    private static readonly TimeSpan EarlierVersionTimeout = TimeSpan.FromSeconds(2);
-
     private readonly FailoverPolicy<Guid> _policy = new(FailoverTimeouts.IntervalOf(timeout));
-    private volatile PrimaryInstanceRow? _unresponsive;
-    private long _signsOfLife;
     private bool _isLate;
 
     /// <summary>The timeout that this instance announces when it becomes the primary.</summary>
@@ -33,13 +28,7 @@ internal sealed class PrimaryHeartbeatMonitor(TimeSpan timeout, Func<bool> isSus
     private static TimeSpan Now => Stopwatch.GetElapsedTime(0);
 
     /// <summary>Records that the connection has broken. No exchange is allowed to be running.</summary>
-    public void OnDisconnected()
-    {
-        _unresponsive = null;
-        _policy.OnReadFailed();
-    }
-
-    public void OnLinkTimedOut(PrimaryInstanceRow primary) => _unresponsive = primary;
+    public void OnDisconnected() => _policy.OnReadFailed();
 
     /// <summary>Writes the heartbeat if this instance is the primary, and judges the primary otherwise.</summary>
     /// <inheritdoc cref="PrimaryInstanceRow.ReadAsync" path="/returns"/>
@@ -61,19 +50,15 @@ internal sealed class PrimaryHeartbeatMonitor(TimeSpan timeout, Func<bool> isSus
 
     private MemberLivenessEvidence<Guid> EvidenceOf(PrimaryInstanceRow primary, Guid address, long timeline)
     {
-        // An earlier version writes no heartbeat. Its open connection counts as one until its link times out.
-        bool hasTimedOut = _unresponsive?.Address == address;
-        if (primary.Lives && !hasTimedOut)
-            _signsOfLife++;
-        MemberLivenessEvidence<Guid> evidence = primary.Timeout is null
-            ? new(address, _signsOfLife, hasTimedOut ? TimeSpan.Zero : EarlierVersionTimeout)
-            : new(address, primary.Heartbeat.Ticks, primary.Timeout) { Age = primary.Age };
-        return evidence with
+        // A row that a crashed process left without a timeout must not delay the first start after an upgrade.
+        TimeSpan? announced = primary.Lives ? primary.Timeout : primary.Timeout ?? timeout;
+        return new(address, primary.Heartbeat.Ticks, announced)
         {
+            Age = primary.Age,
             Role = FailoverRole.Primary,
             Contact = primary.HasExited() ? MemberProbeResult.Exited : MemberProbeResult.Unknown,
             Database = primary.Timeline != timeline ? DatabaseServerChange.Failover
-                : primary is { Timeout: not null, PredatesRestart: true } ? DatabaseServerChange.Restart
+                : primary.PredatesRestart ? DatabaseServerChange.Restart
                 : DatabaseServerChange.None,
         };
     }

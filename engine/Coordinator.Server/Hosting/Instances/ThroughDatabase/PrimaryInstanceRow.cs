@@ -40,7 +40,7 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
         FROM coordinator_orleans.instance_keeper k, (SELECT {InstanceKeyTable.PrimaryHeartbeatSql} OFFSET 0) AS beat (heartbeat)
         """;
 
-    /// <summary>The primary's heartbeat timeout, or null if it runs an earlier version without heartbeats.</summary>
+    /// <summary>The primary's heartbeat timeout, or null if the row contains none.</summary>
     public TimeSpan? Timeout { get; init; }
 
     /// <summary>The time of the last heartbeat on the database's clock.</summary>

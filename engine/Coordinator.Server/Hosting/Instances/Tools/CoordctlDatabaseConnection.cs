@@ -153,7 +153,7 @@ internal sealed class CoordctlDatabaseConnection : IAsyncDisposable
             HasUnresponsiveSilos = !mightRun && await claimed.ExecuteScalarAsync(cancellationToken) is long latest && latest != renewals;
             if (mightRun)
             {
-                objection = "Processes are using this database, but none responded. They are still starting, run an earlier version, "
+                objection = "Processes are using this database, but none responded. They are still starting, "
                     + "or are standalone servers. Try again, use --endpoint, or stop them.";
             }
         }

@@ -13,10 +13,9 @@ namespace Coordinator.Server.Instances.Streams;
 /// The format of a stream, which connects an instance's client to the primary instance through the silo port.
 /// </summary>
 /// <remarks>
-/// The client sends <see cref="Preamble"/>, completes a mutual TLS handshake and sends its <see cref="Greeting"/>. A
-/// probe of an earlier version appends its silo address, which is ignored.
-/// The primary instance accepts by repeating the greeting. The messages of the
-/// WebSocket protocol follow. Each message starts with its length, and an empty message closes the stream.
+/// The client sends <see cref="Preamble"/>, completes a mutual TLS handshake and sends its <see cref="Greeting"/>. The
+/// primary instance accepts by repeating the greeting. The messages of the WebSocket protocol follow. Each message
+/// starts with its length, and an empty message closes the stream.
 /// </remarks>
 internal static class InstanceStreamProtocol
 {
@@ -40,8 +39,8 @@ internal static class InstanceStreamProtocol
             .Concat(options.CheckedPrefixes.Order(StringComparer.Ordinal).Select(prefix => $"checked {prefix}"));
         if (options.Secrets.Configured is { } configured)
         {
-            parts = parts.Concat(SecretKey.IdsOf(options.Secrets.DecryptionKeys).Select(id => $"configured key {id}"))
-                .Concat(options.Secrets.DeclaredPrefixes.Order(StringComparer.Ordinal).Select(prefix => $"configured secret {prefix}"))
+            parts = parts.Concat(SecretKey.IdsOf(options.Secrets.Keys).Select(id => $"configured key {id}"))
+                .Concat(options.Secrets.Prefixes.Order(StringComparer.Ordinal).Select(prefix => $"configured secret {prefix}"))
                 .Concat(configured.CheckedPrefixes.Order(StringComparer.Ordinal).Select(prefix => $"configured checked {prefix}"));
         }
         return ByteString.CopyFrom(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\0', parts.Prepend(Version)))));
