@@ -1,58 +1,27 @@
-using System.Buffers;
 using System.Text;
 
 namespace Coordinator.Client;
 
-/// <summary>
-/// Decodes text files as editors and shells save them, in UTF-8 or UTF-16, with or without a byte order mark.
-/// </summary>
+/// <summary>Decodes UTF-8 text, or text in the encoding that its byte order mark specifies.</summary>
 internal static class TextDecoder
 {
-    /// <summary>
-    /// Decodes the bytes, or returns <see langword="null"/> if they are not valid UTF-8 or UTF-16 text.
-    /// </summary>
+    /// <summary>Completes an error message that begins with the name of a file or value that is not text.</summary>
+    public const string NotText = "is not valid UTF-8, or UTF-16 with a byte order mark";
+
+    /// <summary>Decodes the bytes, or returns <see langword="null"/> if they are invalid or contain NUL.</summary>
     public static string? Decode(ReadOnlySpan<byte> bytes)
     {
-        (Encoding Encoding, int MarkBytes) found = bytes switch
-        {
-            [0xEF, 0xBB, 0xBF, ..] => (Utf8(), 3),
-            [0xFF, 0xFE, ..] => (Utf16(isBigEndian: false), 2),
-            [0xFE, 0xFF, ..] => (Utf16(isBigEndian: true), 2),
-            // A settings file starts with an ASCII character and contains no NUL characters. Therefore, if one of the
-            // first two bytes is zero, the file is UTF-16.
-            [not 0, 0, ..] => (Utf16(isBigEndian: false), 0),
-            [0, not 0, ..] => (Utf16(isBigEndian: true), 0),
-            _ => (Utf8(), 0),
-        };
-        try
-        {
-            string text = found.Encoding.GetString(bytes[found.MarkBytes..]);
-            return text.Contains('\0') ? null : text;
-        }
-        catch (DecoderFallbackException)
-        {
-            return null;
-        }
+        using StreamReader reader = new(new MemoryStream(bytes.ToArray()), bufferSize: Math.Clamp(bytes.Length, 1, 4096));
+        string text = reader.ReadToEnd();
+
+        // The reader replaces invalid bytes with U+FFFD, so only valid text is encoded back to the same bytes.
+        Encoding encoding = reader.CurrentEncoding;
+        ReadOnlySpan<byte> content = bytes.StartsWith(encoding.Preamble) ? bytes[encoding.Preamble.Length..] : bytes;
+        bool isValid = content.SequenceEqual(encoding.GetBytes(text));
+        return isValid && !text.Contains('\0') ? text : null;
     }
 
     /// <summary>Removes the trailing line break that editors and <c>echo</c> append to a file.</summary>
     public static string WithoutLineEnd(string text) =>
         text.EndsWith("\r\n", StringComparison.Ordinal) ? text[..^2] : text.EndsWith('\n') ? text[..^1] : text;
-
-    /// <summary>Returns the one-based line number of the first invalid UTF-8 sequence.</summary>
-    public static int LineOfProblem(ReadOnlySpan<byte> bytes)
-    {
-        int line = 1;
-        while (Rune.DecodeFromUtf8(bytes, out Rune character, out int length) == OperationStatus.Done)
-        {
-            if (character.Value == '\n')
-                line++;
-            bytes = bytes[length..];
-        }
-        return line;
-    }
-
-    private static UTF8Encoding Utf8() => new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
-
-    private static UnicodeEncoding Utf16(bool isBigEndian) => new(isBigEndian, byteOrderMark: false, throwOnInvalidBytes: true);
 }

@@ -38,7 +38,7 @@ internal sealed partial class ClientStateMachine
         _connection.CancelExpectedResponse();
         if (ErrorCodeClassifier.IsTransient(result.Error))
         {
-            session.CreateRetryAt = _clock.Monotonic + _backoff.Pause(++session.CreateFailures);
+            session.CreateRetryAt = _clock.Monotonic + _backoff.DelayBefore(++session.CreateFailures);
             OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }

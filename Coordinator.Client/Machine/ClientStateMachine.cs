@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using static Coordinator.Client.Machine.ClientStateMachineClock;
 
 namespace Coordinator.Client.Machine;
@@ -16,7 +17,7 @@ namespace Coordinator.Client.Machine;
 internal sealed partial class ClientStateMachine
 {
     private readonly ClientStateMachineOptions _options;
-    private readonly ReconnectBackoff _backoff;
+    private readonly ExponentialBackoff _backoff;
     private readonly PendingClientEffects _effects = new();
     private readonly ClientStateMachineClock _clock;
     private readonly SessionList _sessions;
@@ -36,7 +37,7 @@ internal sealed partial class ClientStateMachine
     public ClientStateMachine(ClientStateMachineOptions options, DualClockTimestamp now)
     {
         _options = options;
-        _backoff = new ReconnectBackoff(options.Seed, options.MaxBackoff);
+        _backoff = new ExponentialBackoff(TimeSpan.FromMilliseconds(20), options.MaxBackoff, new Random(options.Seed));
         _clock = new ClientStateMachineClock(options, now);
         _sessions = new SessionList(options);
         _connection = new ServerConnectionStateMachine(options, _clock, _effects, _backoff, _sessions);

@@ -5,6 +5,17 @@ namespace Coordinator.Tests.Contracts;
 public sealed class ExponentialBackoffTests
 {
     [Fact]
+    public void A_seed_determines_the_jitter()
+    {
+        ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(3), new Random(7));
+        Random same = new(7);
+
+        Assert.Equal(TimeSpan.FromSeconds(2) * (0.5 + (same.NextDouble() / 2)), backoff.DelayBefore(retry: 2));
+        Assert.Equal(TimeSpan.FromSeconds(3) * (0.5 + (same.NextDouble() / 2)), backoff.DelayBefore(retry: 9));
+        Assert.Equal(TimeSpan.FromSeconds(4) * (1 + (same.NextDouble() / 2)), backoff.Spread(TimeSpan.FromSeconds(4)));
+    }
+
+    [Fact]
     public void Delays_double_up_to_the_maximum_and_restart_after_a_reset()
     {
         ExponentialBackoff backoff = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromMilliseconds(300));

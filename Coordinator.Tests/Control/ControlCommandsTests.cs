@@ -302,6 +302,21 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
     }
 
     [Fact]
+    public async Task A_stored_value_in_UTF_16_without_a_mark_is_unchanged_and_can_be_converted()
+    {
+        byte[] stored = Encoding.Unicode.GetBytes("Zürich");
+        string file = Path.Combine(_folder, "unmarked.bin");
+        await group.Client.Configuration.PutAsync("unmarked/City", stored);
+        Assert.Contains("unmarked/City", (await Program.AskAsync("config", "export", "--prefix", "unmarked/")).Error, StringComparison.Ordinal);
+        await File.WriteAllBytesAsync(file, (await group.Client.Configuration.GetAsync("unmarked/City"))!.Value);
+        Assert.Equal(stored, await File.ReadAllBytesAsync(file));
+
+        Assert.Equal(0, await Program.RunHereAsync("config", "put", "unmarked/City", "--file", file, "--encoding", "utf-16"));
+
+        Assert.Equal("Zürich", (await group.Client.Configuration.GetAsync("unmarked/City"))!.GetString());
+    }
+
+    [Fact]
     public async Task A_JSON_document_can_be_stored_as_text_and_invalid_JSON_causes_a_warning()
     {
         Assert.Equal(0, await Program.RunHereAsync("config", "put", "whole/Template", "{\"a\":1}", "--text"));
@@ -685,7 +700,7 @@ public sealed class ControlCommandsTests(InProcessGroupFixture group) : IClassFi
                 { "permissions": ["read"] }, { "permissions": ["administer"] }, { "permissions": ["write"], "prefix": "{{folder}}/Item" }] }],
               "bindings": [{ "role": "some", "everybody": true }]
             }
-            """, new UnicodeEncoding(bigEndian: false, byteOrderMark: false));
+            """, Encoding.Unicode);
         string file = FileOf("many.env", string.Concat(Enumerable.Range(0, settings).Select(i => $"Item{i:000}=1\n")) + "Other=1\n", Encoding.UTF8);
         Assert.Equal(0, await Program.RunHereAsync("access", "put", policy));
         try

@@ -6,9 +6,13 @@ namespace Coordinator.Contracts;
 /// Computes retry delays that double after each attempt, up to a maximum. This type is not thread-safe and is not
 /// intended for use by applications.
 /// </summary>
+/// <param name="initialDelay">The first delay.</param>
+/// <param name="maxDelay">The longest delay.</param>
+/// <param name="random">The source of jitter. A seeded source makes the delays reproducible.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ExponentialBackoff(TimeSpan initialDelay, TimeSpan maxDelay)
+public sealed class ExponentialBackoff(TimeSpan initialDelay, TimeSpan maxDelay, Random? random = null)
 {
+    private readonly Random _random = random ?? Random.Shared;
     private int _doublings;
 
     /// <summary>Returns the current delay and doubles the next one.</summary>
@@ -21,7 +25,13 @@ public sealed class ExponentialBackoff(TimeSpan initialDelay, TimeSpan maxDelay)
     }
 
     /// <summary>Returns the result of <see cref="NextDelay"/>, reduced by a random jitter.</summary>
-    public TimeSpan NextDelayWithJitter() => ApplyJitter(NextDelay(), Random.Shared);
+    public TimeSpan NextDelayWithJitter() => ApplyJitter(NextDelay(), _random);
+
+    /// <summary>Returns the delay with jitter for a caller that counts its own retries, starting at 1.</summary>
+    public TimeSpan DelayBefore(int retry) => ApplyJitter(GetDelay(initialDelay, maxDelay, retry - 1), _random);
+
+    /// <summary>Adds up to 50% of random jitter to a timeout.</summary>
+    public TimeSpan Spread(TimeSpan timeout) => timeout * (1 + (_random.NextDouble() / 2));
 
     /// <summary>Restarts the sequence at the initial delay.</summary>
     public void Reset() => _doublings = 0;

@@ -9,7 +9,8 @@ namespace Coordinator.Client.Machine;
 /// is lost if the leader's server fails during the switch.
 /// </summary>
 internal sealed class LeaderConnectionSwitcher(
-    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, ServerConnectionStateMachine link)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ExponentialBackoff backoff,
+    ServerConnectionStateMachine link)
 {
     /// <summary>
     /// The threshold for switching to the leader's server. Within one <see cref="Window"/>, the number of forwarded

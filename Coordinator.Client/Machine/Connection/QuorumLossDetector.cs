@@ -10,7 +10,7 @@ namespace Coordinator.Client.Machine;
 /// responds to other requests.
 /// </summary>
 internal sealed class QuorumLossDetector(
-    ClientStateMachineOptions options, ClientStateMachineClock clock, ReconnectBackoff backoff, ServerConnectionStateMachine link, SessionList sessions)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, ExponentialBackoff backoff, ServerConnectionStateMachine link, SessionList sessions)
 {
     // _awaitedSince is the time at which the client started to wait for a response that needs a quorum, or null if the
     // client is not waiting. _timeout is the maximum duration of that wait.

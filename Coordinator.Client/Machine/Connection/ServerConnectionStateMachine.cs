@@ -9,7 +9,7 @@ namespace Coordinator.Client.Machine;
 /// <see cref="LeaderConnectionSwitcher"/> can be opening the next connection at the same time.
 /// </summary>
 internal sealed class ServerConnectionStateMachine(
-    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, SessionList sessions)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ExponentialBackoff backoff, SessionList sessions)
 {
     // The number of consecutive rejections by one server after which the client tries another server. A leader election
     // has usually finished by then.
@@ -351,7 +351,9 @@ internal sealed class ServerConnectionStateMachine(
             _nextEndpoint++;
             _configuredSiloId = null;
         }
-        _notBefore = clock.Monotonic + backoff.BeforeReconnect(_failures, options.Endpoints.Count);
+        // There is no delay until every endpoint has been tried once, so that the client switches servers immediately.
+        int retry = _failures - options.Endpoints.Count;
+        _notBefore = clock.Monotonic + (retry > 0 ? backoff.DelayBefore(retry) : TimeSpan.Zero);
     }
 
     /// <summary>Stops connecting permanently, when the client shuts down.</summary>

@@ -8,8 +8,8 @@ namespace Coordinator.Client.Machine;
 /// frame is addressed to the Raft group of this state machine.
 /// </summary>
 internal sealed class PendingOperations(
-    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ReconnectBackoff backoff, ServerConnectionStateMachine link,
-    QuorumLossDetector quorum, ReportedClusterInfo cluster)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ExponentialBackoff backoff,
+    ServerConnectionStateMachine link, QuorumLossDetector quorum, ReportedClusterInfo cluster)
 {
     /// <summary>
     /// The number of abandoned lease requests that are resent at a time. Every timeout adds such a request, and the
@@ -243,7 +243,7 @@ internal sealed class PendingOperations(
 
     public void RetryLater(ClientOperation operation)
     {
-        operation.RetryAt = clock.Monotonic + backoff.Pause(++operation.Failures);
+        operation.RetryAt = clock.Monotonic + backoff.DelayBefore(++operation.Failures);
         Arm(operation);
     }
 

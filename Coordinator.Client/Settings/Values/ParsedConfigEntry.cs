@@ -24,7 +24,7 @@ internal sealed record ParsedConfigEntry(
         problem = null;
         if (TextDecoder.Decode(entry.Value.Span) is not { } text)
         {
-            problem = "The value is not valid UTF-8 or UTF-16 text.";
+            problem = $"The value {TextDecoder.NotText}.";
             return null;
         }
         bool isDeclared = IsJson(entry.ContentType);

@@ -38,7 +38,7 @@ public sealed class SettingsFileTests
         shop__items=11
         """;
 
-    public static TheoryData<string> Encodings => ["utf-8", "utf-8 with a mark", "utf-16", "utf-16 without a mark", "utf-16BE"];
+    public static TheoryData<string> Encodings => ["utf-8", "utf-8 with a mark", "utf-16", "utf-16BE"];
 
     [Theory]
     [MemberData(nameof(Encodings))]
@@ -126,10 +126,21 @@ public sealed class SettingsFileTests
     public void The_export_formats_of_other_tools_are_recognized(string json) =>
         Assert.Equal([new("Shop:Name", "Ada")], SettingsFile.Parse(Encoding.UTF8.GetBytes(json)));
 
-    [Fact]
-    public void A_file_in_a_legacy_code_page_is_rejected() => Assert.Contains(
-        "UTF-8 or UTF-16", Assert.Throws<FormatException>(() => SettingsFile.Parse(Encoding.Latin1.GetBytes("a=é"), "x.env")).Message,
+    [Theory]
+    [InlineData("613DE9")] // Windows-1252
+    [InlineData("EFBBBF613DE9")] // Windows-1252 after a UTF-8 mark
+    [InlineData("613DC3")] // Truncated UTF-8
+    [InlineData("61003D003100")] // UTF-16 without a mark
+    [InlineData("0061003D0031")] // Big-endian UTF-16 without a mark
+    [InlineData("FFFE61003D0000D8")] // A lone surrogate
+    [InlineData("FFFE61003D0031")] // Truncated UTF-16
+    public void A_file_that_is_not_text_is_rejected_with_its_name(string hex) => Assert.StartsWith(
+        "x.env is not valid UTF-8", Assert.Throws<FormatException>(() => SettingsFile.Parse(Convert.FromHexString(hex), "x.env")).Message,
         StringComparison.Ordinal);
+
+    [Fact]
+    public void A_replacement_character_in_valid_text_is_kept() =>
+        Assert.Equal([new("a", "\uFFFD")], SettingsFile.Parse("a=\uFFFD"u8, "x.env"));
 
     [Theory]
     [InlineData(SettingsFormat.Json)]
@@ -197,7 +208,6 @@ public sealed class SettingsFileTests
             "utf-8" => Encoding.UTF8.GetBytes(text),
             "utf-8 with a mark" => [.. Encoding.UTF8.GetPreamble(), .. Encoding.UTF8.GetBytes(text)],
             "utf-16" => [.. Encoding.Unicode.GetPreamble(), .. Encoding.Unicode.GetBytes(text)],
-            "utf-16 without a mark" => Encoding.Unicode.GetBytes(text),
             _ => [.. Encoding.BigEndianUnicode.GetPreamble(), .. Encoding.BigEndianUnicode.GetBytes(text)],
         };
     }

@@ -183,8 +183,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("utf-8", true)]
     [InlineData("utf-16", true)]
     [InlineData("utf-16BE", true)]
-    [InlineData("utf-16", false)]
-    [InlineData("utf-16BE", false)]
+    [InlineData("utf-8", false)]
     public async Task JSON_is_accepted_in_common_Unicode_encodings(string charset, bool withMark)
     {
         Encoding encoding = Encoding.GetEncoding(charset);
@@ -199,7 +198,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(new byte[] { 0xFF, 0xFE, 0, 0, 0x7B, 0, 0, 0 }, "UTF-32")]
+    [InlineData(new byte[] { 0x7B, 0, 0x7D, 0 }, "byte order mark")]
     [InlineData(new byte[] { 0xFF, 0xFE, 0x7B, 0, 0, 0xD8 }, "UTF-16")]
     [InlineData(new byte[] { 0x7B, 0x22, 0xFC, 0x22 }, "UTF-8")]
     public async Task Unsupported_or_invalid_encoding_is_rejected_with_the_cause(byte[] body, string cause)

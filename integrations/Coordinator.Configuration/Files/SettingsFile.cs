@@ -29,7 +29,7 @@ public static class SettingsFile
     }
 
     /// <summary>Parses the content of a settings file in the same way as <see cref="Read"/>.</summary>
-    /// <param name="content">The content in UTF-8 or UTF-16, with or without a byte order mark.</param>
+    /// <param name="content">The content in UTF-8, or in UTF-16 with a byte order mark.</param>
     /// <param name="name">
     /// The file name, which determines the format and appears in error messages. The default is an empty string, which
     /// detects the format from the content.
@@ -40,9 +40,7 @@ public static class SettingsFile
     {
         ArgumentNullException.ThrowIfNull(name);
         string title = name.Length > 0 ? name : "The text";
-        string text = TextDecoder.Decode(content)
-            ?? throw new FormatException(
-                $"{title} is not valid UTF-8 or UTF-16 (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings.");
+        string text = TextDecoder.Decode(content) ?? throw new FormatException($"{title} {TextDecoder.NotText}. Save it as UTF-8.");
         try
         {
             if (IsJson(name, text))

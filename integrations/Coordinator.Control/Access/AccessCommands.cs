@@ -43,9 +43,7 @@ internal static class AccessCommands
         {
             string path = parsed.GetRequiredValue(file);
             byte[] content = await TextInputReader.ReadAsync(path, cancelled);
-            string text = TextDecoder.Decode(content)
-                ?? throw new FormatException(
-                    $"{path} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings.");
+            string text = TextDecoder.Decode(content) ?? throw new FormatException($"{path} {TextDecoder.NotText}. Save it as UTF-8.");
             JsonNode? policy;
             try
             {

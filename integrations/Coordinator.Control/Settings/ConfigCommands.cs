@@ -111,10 +111,10 @@ internal static class ConfigCommands
                 throw new ArgumentException("--text and --type cannot be used together.");
             byte[] bytes = parsed.GetValue(value) is { } given
                 ? StrictUtf8.GetBytes(given)
-                : TextInputReader.Decode(await ReadInputAsync(parsed.GetValue(file), cancelled), parsed.GetValue(encoding));
+                : TextInputReader.Decode(await ReadInputAsync(parsed.GetValue(file), cancelled), parsed.GetValue(encoding), parsed.GetValue(file));
             if (parsed.GetValue(isText))
             {
-                string text = TextDecoder.Decode(bytes) ?? throw new ArgumentException("The value is not valid UTF-8 or UTF-16 text.");
+                string text = TextDecoder.Decode(bytes) ?? throw new ArgumentException($"The value for {parsed.GetValue(key)} {TextDecoder.NotText}.");
                 bytes = JsonSerializer.SerializeToUtf8Bytes(parsed.GetValue(value) is null ? TextDecoder.WithoutLineEnd(text) : text, Readable);
             }
             PutOptions options = new()
@@ -124,11 +124,11 @@ internal static class ConfigCommands
             };
             if (parsed.GetValue(IfVersion) is { } version)
                 options = version == 0 ? options with { MustNotExist = true } : options with { ExpectedVersion = version };
-            if (parsed.GetValue(type) is null && TextInputReader.IsInCodePage(bytes))
+            if (parsed.GetValue(type) is null && TextDecoder.Decode(bytes) is null)
             {
                 await Console.Error.WriteLineAsync(
-                    "coordctl: the value is neither UTF-8 nor UTF-16, so applications cannot read it as a setting. "
-                    + "If it is text, specify its encoding, for example --encoding windows-1252.");
+                    $"coordctl: the value {TextDecoder.NotText}, so applications cannot read it as a setting. "
+                    + "If it is text, specify its encoding, for example --encoding windows-1252 or --encoding utf-16.");
             }
             if (JsonProblem(bytes, options.ContentType ?? "") is { } problem)
             {

@@ -138,20 +138,15 @@ internal static class ImportExportCommands
         List<Setting> settings = [];
         foreach (string file in files)
         {
-            byte[] content = await TextInputReader.ReadAsync(file, cancelled);
-            if (encoding is null && TextInputReader.IsInCodePage(content))
-            {
-                throw new FormatException(
-                    $"{file} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). "
-                    + $"Save it in one of these encodings, or specify its encoding, for example --encoding windows-1252.");
-            }
-            byte[] text = TextInputReader.Decode(content, encoding);
-            IReadOnlyList<Setting> read = SettingsFile.Parse(text, file == TextInputReader.StandardInputName ? "standard input" : Path.GetFileName(file));
+            byte[] content = TextInputReader.Decode(await TextInputReader.ReadAsync(file, cancelled), encoding, file);
+            string text = TextDecoder.Decode(content) ?? throw new FormatException(
+                $"{file} {TextDecoder.NotText}. Save it as UTF-8, or specify its encoding, for example --encoding windows-1252 or --encoding utf-16.");
+            IReadOnlyList<Setting> read = SettingsFile.Parse(content, file == TextInputReader.StandardInputName ? "standard input" : Path.GetFileName(file));
             // Reject setting names that have an empty segment before the files are merged. Merging would hide the empty
             // segment and collapse the sibling settings into one setting.
             if (read.FirstOrDefault(HasEmptySegment) is { } nameless)
                 throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" cannot be stored because a segment of its name is empty.");
-            if (SecretSettingDetector.HasKubernetesSecret(TextDecoder.Decode(text) ?? ""))
+            if (SecretSettingDetector.HasKubernetesSecret(text))
                 (secrets ??= []).AddRange(read);
             foreach (string warning in read.Select(setting => setting.Warning).OfType<string>())
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {warning}"));

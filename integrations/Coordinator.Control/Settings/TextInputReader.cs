@@ -1,13 +1,12 @@
 using System.CommandLine;
 using System.Text;
-using System.Text.Unicode;
 using Coordinator.Configuration;
 using Coordinator.Contracts;
 
 namespace Coordinator.Control;
 
 /// <summary>
-/// Reads text from files and standard input. Unicode encodings are detected automatically. A legacy code page must be
+/// Reads text from files and standard input. An encoding other than UTF-8 needs a byte order mark, or must be
 /// specified.
 /// </summary>
 internal static class TextInputReader
@@ -21,7 +20,7 @@ internal static class TextInputReader
 
     public static Option<string?> EncodingOption() => new("--encoding")
     {
-        Description = "The encoding of text that is neither UTF-8 nor UTF-16, such as windows-1252.",
+        Description = "The encoding of text that is not UTF-8 and has no byte order mark, such as windows-1252.",
         HelpName = "name",
     };
 
@@ -49,7 +48,7 @@ internal static class TextInputReader
     /// Converts the content to UTF-8 if an encoding is specified, and otherwise returns it unchanged.
     /// </summary>
     /// <exception cref="ArgumentException">The encoding is unknown, or the text is invalid in it.</exception>
-    public static byte[] Decode(byte[] content, string? encoding)
+    public static byte[] Decode(byte[] content, string? encoding, string? file)
     {
         if (encoding is null)
             return content;
@@ -60,15 +59,11 @@ internal static class TextInputReader
         }
         catch (DecoderFallbackException e)
         {
-            throw new ArgumentException($"The text is not valid {encoding}.", e);
+            throw new ArgumentException($"{(file is null or StandardInputName ? "The input" : file)} is not valid {encoding}.", e);
         }
         catch (ArgumentException e)
         {
             throw new ArgumentException($"Unknown encoding \"{encoding}\". Use an encoding name such as windows-1252.", e);
         }
     }
-
-    /// <summary>Returns whether the content could be text in a legacy code page.</summary>
-    public static bool IsInCodePage(byte[] content) =>
-        !Utf8.IsValid(content) && !content.Contains((byte)0) && content is not ([0xFF, 0xFE, ..] or [0xFE, 0xFF, ..]);
 }

@@ -31,7 +31,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
     private static readonly TimeSpan OutageRetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly ConnectionSource _source;
-    private readonly DatabaseReconnectBackoff _reconnection;
+    private readonly DatabaseReconnectGate _reconnection;
     private readonly SemaphoreSlim _shared = new(ConnectionProfile.MaxShared);
     private readonly SemaphoreSlim _checking = new(1);
     private readonly PeerThreads? _commands;
@@ -51,7 +51,7 @@ internal sealed class DatabaseConnectionPool : IAsyncDisposable
         _source = new ConnectionSource(connectionString, options.Login, ConnectionProfile.Storage, VerifyAsync);
         Outage = new DatabaseOutageTracker(connectionString, time, Route);
         SlowDatabaseDetector = new SlowDatabaseDetector(Outage.Name, time);
-        _reconnection = new DatabaseReconnectBackoff(
+        _reconnection = new DatabaseReconnectGate(
             options.ReconnectDelayMin, options.ReconnectDelayMax, options.IsCompact ? DedicatedThreadTimeProvider.For(time) : time);
         if (options.IsCompact)
         {

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Coordinator.Client;
 using Coordinator.Client.Settings;
 using Coordinator.Contracts;
 using Microsoft.Net.Http.Headers;
@@ -11,6 +12,8 @@ namespace Coordinator.Server.Http;
 /// </summary>
 internal static class JsonBodyParser
 {
+    private static readonly string[] Charsets = ["utf-8", "utf8", "us-ascii", "ascii", "utf-16", "utf-16le", "utf-16be"];
+
     /// <param name="notNull">An optional field for which null is an invalid value.</param>
     public static async Task<RequestFields> ReadAsync(HttpContext context, int maxBytes, string? notNull = null)
     {
@@ -50,7 +53,9 @@ internal static class JsonBodyParser
         if (MediaTypeHeaderValue.TryParse(contentType, out MediaTypeHeaderValue? type)
             && type.MediaType.Equals("application/json", StringComparison.OrdinalIgnoreCase))
         {
-            return JsonEncodingDetector.IsKnown(type) ? null : new RequestRejection(ErrorCode.UnsupportedContentType,
+            bool isSupported = !type.Charset.HasValue
+                || Charsets.Contains(HeaderUtilities.RemoveQuotes(type.Charset).ToString(), StringComparer.OrdinalIgnoreCase);
+            return isSupported ? null : new RequestRejection(ErrorCode.UnsupportedContentType,
                 $"The charset {type.Charset} is not supported. Send UTF-8 (with curl, add -H 'Content-Type: application/json').");
         }
 
@@ -60,12 +65,12 @@ internal static class JsonBodyParser
 
     private static RequestRejection? Parse(ReadOnlyMemory<byte> body, Dictionary<string, RequestField> fields, string? notNull = null)
     {
-        if (JsonEncodingDetector.Read(body, out ReadOnlyMemory<byte> utf8) is { } rejection)
-            return rejection;
+        if (TextDecoder.Decode(body.Span) is not { } text)
+            return new RequestRejection(ErrorCode.InvalidRequest, $"The request body {TextDecoder.NotText}. Send UTF-8.");
         try
         {
             using JsonDocument document =
-                JsonDocument.Parse(utf8, new JsonDocumentOptions { AllowDuplicateProperties = false, MaxDepth = 8 });
+                JsonDocument.Parse(text, new JsonDocumentOptions { AllowDuplicateProperties = false, MaxDepth = 8 });
             if (document.RootElement.ValueKind != JsonValueKind.Object)
                 return new RequestRejection(ErrorCode.InvalidRequest, "The request body must be a JSON object.");
             Add(document.RootElement, fields, notNull);

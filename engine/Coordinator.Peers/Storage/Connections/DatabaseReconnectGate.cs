@@ -1,12 +1,15 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// An exponential backoff with jitter that all connections to one database share. After a failure, every caller waits
-/// for the delay. This type is thread-safe.
+/// Makes all connections to one database share one backoff. After a failure, every caller waits for the delay. This
+/// type is thread-safe.
 /// </summary>
-internal sealed class DatabaseReconnectBackoff(TimeSpan minDelay, TimeSpan maxDelay, TimeProvider time)
+internal sealed class DatabaseReconnectGate(TimeSpan minDelay, TimeSpan maxDelay, TimeProvider time)
 {
     private readonly Lock _gate = new();
+    private readonly ExponentialBackoff _backoff = new(minDelay, maxDelay);
     private TimeSpan _delay;
     private long _since;
 
@@ -32,8 +35,7 @@ internal sealed class DatabaseReconnectBackoff(TimeSpan minDelay, TimeSpan maxDe
                 return;
             }
 
-            double doubled = Math.Clamp(_delay.TotalSeconds * 2, minDelay.TotalSeconds, maxDelay.TotalSeconds);
-            _delay = TimeSpan.FromSeconds(doubled * (0.75 + (0.25 * Random.Shared.NextDouble())));
+            _delay = _backoff.NextDelay() * (0.75 + (0.25 * Random.Shared.NextDouble()));
             _since = time.GetTimestamp();
         }
     }
@@ -42,6 +44,7 @@ internal sealed class DatabaseReconnectBackoff(TimeSpan minDelay, TimeSpan maxDe
     {
         lock (_gate)
         {
+            _backoff.Reset();
             _delay = TimeSpan.Zero;
         }
     }
