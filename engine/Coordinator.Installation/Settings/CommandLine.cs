@@ -59,9 +59,6 @@ internal static class CommandLine
 
     private const string Restore = "--restore";
 
-    /// <summary>Carries a setting as <c>KEY=VALUE</c>, because System.CommandLine ends a name at a colon.</summary>
-    private const string Setting = "--setting";
-
     private static readonly string[] Sections = ["--Coordinator:", "--ConnectionStrings:", "--Logging:"];
 
     public static bool RequestsVersion(IReadOnlyList<string> args) => args is ["--version" or "-v" or "version"];
@@ -76,52 +73,45 @@ internal static class CommandLine
     /// <exception cref="StartupException">An argument is unknown, repeated or missing its value.</exception>
     public static string[] Parse(string[] args)
     {
+        // Every configuration key is an option, so the command declares the names as they were typed. The library would
+        // split a key at its colon unless the name is a word of its own.
+        string[] words = [.. args.SelectMany(arg => arg.Split('=', 2) is [var name, _] parts && IsOption(name) ? parts : [arg])];
         Command server = new("coordinator");
-        foreach (string name in ShortNames.Keys.Append(Setting))
-            server.Add(new Option<string[]>(name));
+        foreach (string name in words.Where(IsOption).Distinct())
+            server.Add(new Option<string[]>(name) { Arity = ArgumentArity.OneOrMore });
 
-        ParseResult parsed = server.Parse(AttachValues(args), OperatorCommands.CreateParserConfiguration());
-        if (parsed.GetValue<string[]>(Restore) is { Length: > 1 })
-        {
-            throw new StartupException(
-                ExitCode.BadOptions, $"{Restore} was specified more than once. Put the files of all groups into one folder, and specify that folder.");
-        }
-
+        ParseResult parsed = server.Parse(words, OperatorCommands.CreateParserConfiguration());
+        ThrowIfInvalid(parsed, args);
         return
         [
             .. parsed.Tokens.Zip(parsed.Tokens.Skip(1), (name, value) => (Name: name, value.Value))
                 .Where(option => option.Name.Type == TokenType.Option)
-                .Select(option => option.Name.Value == Setting ? option.Value : $"{ShortNames[option.Name.Value]}={option.Value}"),
+                .Select(option => $"{ShortNames.GetValueOrDefault(option.Name.Value) ?? option.Name.Value[2..]}={option.Value}"),
         ];
     }
 
-    /// <summary>
-    /// Joins each option with its value, so that a value can look like an option. Names are case-insensitive, like all
-    /// configuration keys.
-    /// </summary>
-    /// <remarks>
-    /// This method reports the errors, because the library would quote passwords, and would accept
-    /// <c>--certificate:Password=x</c> as a value of <c>--certificate</c>.
-    /// </remarks>
-    private static List<string> AttachValues(string[] args)
-    {
-        List<string> attached = [];
-        for (int i = 0; i < args.Length; i++)
-        {
-            string[] parts = args[i].Split('=', 2);
-            string name = parts[0];
-            bool isSetting = Sections.Any(section => name.StartsWith(section, StringComparison.OrdinalIgnoreCase));
-            if (!isSetting && !ShortNames.ContainsKey(name))
-                throw UnknownArgument(args, i);
+    /// <summary>Returns whether a word names an option. Names are case-insensitive, like configuration keys.</summary>
+    private static bool IsOption(string word) =>
+        ShortNames.ContainsKey(word) || Sections.Any(section => word.StartsWith(section, StringComparison.OrdinalIgnoreCase) && !word.Contains(' '));
 
-            string value = parts.ElementAtOrDefault(1) ?? args.ElementAtOrDefault(++i)
-                ?? throw new StartupException(ExitCode.BadOptions, $"{name} requires a value.\n\n{Usage}");
-            if (isSetting)
-                attached.Add($"{Setting}={name[2..]}={value}");
-            else
-                attached.AddRange(value.Length == 0 ? [name.ToLowerInvariant(), value] : [$"{name.ToLowerInvariant()}={value}"]);
+    // The library's messages are not shown, because they can quote a password.
+    private static void ThrowIfInvalid(ParseResult parsed, string[] args)
+    {
+        // The library would ignore a first word that looks like a directive.
+        if (args is [var first, ..] && !IsOption(first.Split('=')[0]))
+            throw UnknownArgument(args, 0);
+        if (parsed.UnmatchedTokens is [var unknown, ..])
+            throw UnknownArgument(args, Math.Max(0, Array.LastIndexOf(args, unknown)));
+
+        Token[] names = [.. parsed.Tokens.Where(token => token.Type == TokenType.Option)];
+        if (parsed.Tokens.Count(token => token.Type == TokenType.Argument) < names.Length)
+            throw new StartupException(ExitCode.BadOptions, $"{names[^1]} requires a value.\n\n{Usage}");
+
+        if (names.Count(name => name.Value.Equals(Restore, StringComparison.OrdinalIgnoreCase)) > 1)
+        {
+            throw new StartupException(
+                ExitCode.BadOptions, $"{Restore} was specified more than once. Put the files of all groups into one folder, and specify that folder.");
         }
-        return attached;
     }
 
     private static StartupException UnknownArgument(string[] args, int at)

@@ -72,15 +72,17 @@ internal static class SiloConfigurationLoader
         try
         {
             byte[] content = File.Exists(file) ? File.ReadAllBytes(file) : [];
-            if (content is [not 0, 0, ..] or [0, not 0, ..])
-                throw new StartupException(ExitCode.BadOptions, $"{file} is not encoded in UTF-8. Save it as UTF-8.");
             if (content.Length == 0 || TextDecoder.Decode(content) is not null)
                 return;
             misread = string.Join(", ", new ConfigurationBuilder().AddJsonStream(new MemoryStream(content)).Build().AsEnumerable()
                 .Where(setting => setting.Value?.Contains('\uFFFD') == true).Select(setting => setting.Key));
         }
-        // Ignore these errors here, because the configuration loader reports them when it reads the file.
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException or FormatException)
+        catch (Exception e) when (e is JsonException or FormatException)
+        {
+            throw new StartupException(ExitCode.BadOptions, $"{file} is not encoded in UTF-8. Save it as UTF-8.", e);
+        }
+        // The configuration loader reports these errors when it reads the file.
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             return;
         }
