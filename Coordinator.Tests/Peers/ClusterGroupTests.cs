@@ -203,23 +203,6 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_request_that_the_leaders_silo_does_not_support_fails_with_MemberNotUpgraded()
-    {
-        await _silos.StartAsync(SilosInMemory.Ids);
-        await OneClusterAsync();
-        await PutAsync("a", "before");
-        (_, string other) = await LeaderAndOtherAsync();
-        _silos.Interfere = (own, _, request) => own == other && request.Command is not null
-            ? new ForwardedAnswer { Command = new CommandAnswer { Result = new CommandResult { Error = ErrorCode.InvalidRequest } }, Last = true }
-            : null;
-        AcquireLock upgradeable = new() { Name = "x", Shared = true, Upgrade = true, Upgradeable = true };
-        CommandAnswer response = await _silos[other].Gateway
-            .ExecuteAsync(new Command { SessionId = 1, AcquireLock = upgradeable }, CancellationToken.None).WaitAsync(WaitTimeout);
-        Assert.Equal(ErrorCode.MemberNotUpgraded, response.Result.Error);
-        Assert.Equal(ErrorCode.InvalidRequest, (await TryPutAsync(other, "as ever").WaitAsync(WaitTimeout)).Result.Error);
-    }
-
-    [Fact]
     public async Task A_forwarded_request_is_not_forwarded_again()
     {
         await _silos.StartAsync(SilosInMemory.Ids);

@@ -116,7 +116,7 @@ public sealed class JobCancelWaitingTests
 
         StateGroup.IsRejected(old.Cancel(), ErrorCode.InvalidRequest);
 
-        Assert.Equal((false, true), (old.Info()!.Cancelable, old.Info()!.Pending.AskedFor));
+        Assert.True(old.Info()!.Pending.AskedFor);
     }
 
     private DueTimeReport ReportOf(long dueMs, SkipReason reason) => new()

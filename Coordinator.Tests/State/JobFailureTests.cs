@@ -234,7 +234,6 @@ public sealed class JobFailureTests
         Assert.Equal(ErrorCode.Ok, old.End(session, RunOutcome.Failed, retryAfter: 1, trace: LongTrace + "x").Result.Error);
 
         Assert.Equal((0, 2), (old.Info()!.UnresolvedFailures, old.Info()!.Pending.Attempt));
-        Assert.Equal(ErrorCode.MemberNotUpgraded, old.Log.State.Query(new Query { ListJobFailures = new() }).Error);
         Assert.Equal(20, Enumerable.Range(1, 30).Count(i => old.Rerun(i).Result.Error == ErrorCode.Ok));
     }
 }

@@ -38,12 +38,6 @@ internal static class JobQueries
 
     public static ErrorCode Respond(CoordinationState state, ListJobFailures list, long nowUs, QueryAnswer response)
     {
-        if (state.FeatureLevel < FeatureLevels.JobFailures)
-        {
-            response.Message = $"The list of job failures requires feature level {FeatureLevels.JobFailures}, but the group is at level "
-                + $"{state.FeatureLevel}. Upgrade all servers, then confirm the upgrade.";
-            return ErrorCode.MemberNotUpgraded;
-        }
         var page = new StateQueries.Page(list.Limit);
         foreach (JobFailure failure in list.Name.Length > 0 ? state.Jobs.Failures.Of(list.Name).Reverse() : state.Jobs.Failures.NewestFirst)
         {
@@ -117,7 +111,7 @@ internal static class JobQueries
         JobInfo info = Describe(state.Jobs, job, nowUs, runs);
         info.UnresolvedFailures = state.Jobs.Failures.Of(job.Name).Count;
         info.DroppedFailures = job.DroppedFailures.CountAt(nowUs);
-        info.Cancelable = state.FeatureLevel >= FeatureLevels.JobCancellation;
+        info.Cancelable = true;
         info.Run?.StopRequested = job.IsStopRequested;
         info.Instances.Add(job.Followers.Values.Take(MaxInstances).Select(follower => follower.Session.Metadata));
         info.Skipped.Add(Enumerable.Reverse(job.Ledger.Skipped).Take(runs).Select(range =>

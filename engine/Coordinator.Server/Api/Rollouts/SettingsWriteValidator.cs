@@ -110,9 +110,8 @@ internal static class SettingsWriteValidator
             return [.. results.SelectMany(result => result)
                 .GroupBy(same => (same.Prefix, same.Checked?.Skipped, string.Join('\n', same.Names))).Select(same => same.Aggregate(Combine))];
         }
-        // A cluster without rollouts has no instances to ask. A full cluster cannot store a draft, but must still
-        // accept the deletions that free space.
-        catch (CoordinatorException e) when (e.Code is ErrorCode.MemberNotUpgraded or ErrorCode.ConfigurationFull)
+        // A full cluster cannot store a draft, but must still accept the deletions that free space.
+        catch (CoordinatorException e) when (e.Code == ErrorCode.ConfigurationFull)
         {
             return [];
         }

@@ -42,7 +42,7 @@ internal static class JobOpenApiOperations
 
     public static readonly OpenApiRouteDescription ListFailures = new(
         "listJobFailures", "Lists unresolved failures, most recent first.", Json<JobFailurePageJson>(),
-        [Text("name", "Selects one job."), Prefix, Number("before", "The last number of the previous page."), Limit, .. Read], MemberNotUpgraded);
+        [Text("name", "Selects one job."), Prefix, Number("before", "The last number of the previous page."), Limit, .. Read]);
 
     public static readonly OpenApiRouteDescription Dismiss = new(
         "dismissJobFailure", "Resolves a failure without a rerun.", Json<JobResultJson>(["dismissed"]), [DueAt, .. OptionalSession], JobNotFound);
