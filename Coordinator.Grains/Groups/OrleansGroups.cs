@@ -1,7 +1,7 @@
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>All groups of the cluster in one silo of an Orleans cluster.</summary>
-public sealed class OrleansGroups : IAsyncDisposable
+internal sealed class OrleansGroups : IAsyncDisposable
 {
     /// <summary>The name of the grain directory and the grain storage in the Orleans configuration.</summary>
     public const string ProviderName = "coordinator";

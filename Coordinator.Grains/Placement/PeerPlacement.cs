@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using Orleans.Runtime;
 
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>The placement strategy for peers, which <see cref="PeerPlacementDirector"/> implements.</summary>
 [Serializable]
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PeerPlacement : PlacementStrategy
+internal sealed class PeerPlacement : PlacementStrategy
 {
     internal static PeerPlacement Instance { get; } = new();
 }

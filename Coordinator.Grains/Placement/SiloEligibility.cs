@@ -1,5 +1,4 @@
 using Coordinator.Contracts;
-using Coordinator.Peers;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;

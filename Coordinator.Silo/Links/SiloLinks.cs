@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using System.Net;
 using Coordinator.Contracts;
 using Coordinator.Replica;
@@ -13,8 +12,7 @@ namespace Coordinator.Silo.Links;
 /// the Raft messages and snapshots of all groups, forwarded client requests and silo status updates. No method blocks
 /// on another silo.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class SiloLinks : IAsyncDisposable
+internal sealed class SiloLinks : IAsyncDisposable
 {
     private static readonly Uri Nowhere = new("ws://unlisted.invalid");
 

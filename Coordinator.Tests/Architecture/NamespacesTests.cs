@@ -4,11 +4,23 @@ namespace Coordinator.Tests.Architecture;
 
 /// <summary>
 /// Checks that each part of a file's namespace is the name of a folder in the file's path, so that readers can find the
-/// file. Public types are exempt because applications depend on their namespaces.
+/// file. Public types are exempt because applications depend on their namespaces, and so are the
+/// <see cref="ReleasedNamespaces"/>.
 /// </summary>
 public sealed partial class NamespacesTests
 {
     private static readonly string[] Projects = RepositoryRoot.Projects;
+
+    /// <summary>
+    /// Namespaces that do not match their project. They cannot change, because they are part of logger categories and
+    /// of the exception names that Orleans sends.
+    /// </summary>
+    private static readonly Dictionary<string, string[]> ReleasedNamespaces = new()
+    {
+        ["Coordinator.Grains"] = ["Coordinator.Grains.Orleans"],
+        ["Coordinator.Peers"] = ["Coordinator.Grains", "Coordinator.Grains.Backup", "Coordinator.Grains.Recovery", "Coordinator.Grains.Storage"],
+        ["Coordinator.Server"] = ["Coordinator.Silo.Http", "Coordinator.Silo.Links", "Coordinator.Silo.Orleans", "Coordinator.Silo.Wire"],
+    };
 
     [Fact]
     public void A_namespace_matches_the_folder_path_of_its_files()
@@ -31,6 +43,9 @@ public sealed partial class NamespacesTests
                 continue;
             }
             string claimed = found.Groups[1].Value;
+            if (ReleasedNamespaces.GetValueOrDefault(name, []).Contains(claimed))
+                continue;
+
             string[] folders = relative.Split(Path.DirectorySeparatorChar)[..^1];
             if (claimed != name
                 && !(claimed.StartsWith($"{name}.", StringComparison.Ordinal) && claimed[(name.Length + 1)..].Split('.').All(folders.Contains)))

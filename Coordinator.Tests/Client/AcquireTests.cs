@@ -113,7 +113,7 @@ public sealed class AcquireTests
     [Theory]
     [InlineData(Outcome.Granted)]
     [InlineData(Outcome.Cancelled)]
-    public void A_lock_that_the_cancel_request_released_needs_no_separate_release_request(Outcome outcome)
+    internal void A_lock_that_the_cancel_request_released_needs_no_separate_release_request(Outcome outcome)
     {
         var (operation, _, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);

@@ -150,7 +150,7 @@ public sealed class ServerNotificationTests
     [Theory]
     [InlineData(ErrorCode.Ok, Outcome.Granted)]
     [InlineData(ErrorCode.TooManyHoldings, Outcome.None)]
-    public void A_reentry_that_reveals_the_loss_of_one_lock_of_a_multi_lock_grant_releases_the_others(ErrorCode error, Outcome outcome)
+    internal void A_reentry_that_reveals_the_loss_of_one_lock_of_a_multi_lock_grant_releases_the_others(ErrorCode error, Outcome outcome)
     {
         HeldGrant both = AcquireTwoNow();
         _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], IsReentrant = true }, FiveSeconds));

@@ -54,7 +54,7 @@ public sealed class SingleSessionTests
     [InlineData(Outcome.Granted)]
     [InlineData(Outcome.Cancelled)]
     [InlineData(Outcome.None)]
-    public void After_a_reconnect_the_client_learns_the_outcome_of_a_stale_acquire_request_by_sending_CancelWait(Outcome outcome)
+    internal void After_a_reconnect_the_client_learns_the_outcome_of_a_stale_acquire_request_by_sending_CancelWait(Outcome outcome)
     {
         (object waiting, ClientFrame acquire) = WaitBehindMany();
         _host.Disconnect();

@@ -48,12 +48,18 @@ public sealed class CSharpExamplesTests
         }
         """);
 
+    /// <summary>
+    /// A block can lack an entry point (CS5001), repeat a using directive (CS0105) and leave a variable or function
+    /// unused (CS0168, CS0219, CS8321). The SDK suppresses CS1701 in every project. All other warnings count as errors.
+    /// </summary>
+    private static readonly string[] Tolerated = ["CS5001", "CS0105", "CS0168", "CS0219", "CS8321", "CS1701"];
+
     /// <summary>All examples derive from this compilation, so that the references are loaded only once.</summary>
     internal static readonly CSharpCompilation Empty = CSharpCompilation.Create(
         "Example",
         [ImplicitUsings],
         [],
-        new CSharpCompilationOptions(OutputKind.ConsoleApplication, concurrentBuild: false));
+        new CSharpCompilationOptions(OutputKind.ConsoleApplication, concurrentBuild: false, nullableContextOptions: NullableContextOptions.Annotations));
 
     public static TheoryData<string> Pages => [.. Page.Paths.Where(path => new Page(path).Blocks("csharp").Any())];
 
@@ -71,6 +77,7 @@ public sealed class CSharpExamplesTests
     [InlineData("CS0103", "await client.DisposeAsync();")]
     [InlineData("CS0246", "CoordinatorClient early;", "using Coordinator.Client;")]
     [InlineData("CS0246", "class Broken : Missing;")]
+    [InlineData("CS0612", "new Old().ToString(); [Obsolete] class Old;")]
     [InlineData("CS1002", "int incomplete = 1")]
     public void An_invalid_example_is_reported(string error, params string[] blocks) =>
         Assert.Contains(error, Assert.Single(ErrorsIn(blocks, "")), StringComparison.Ordinal);
@@ -82,7 +89,7 @@ public sealed class CSharpExamplesTests
     public void An_example_sees_only_the_compile_time_dependencies_of_the_named_packages(string page, bool compiles) =>
         Assert.Equal(compiles, !ErrorsIn(["Coordinator.Grains.Orleans.OrleansGroupOptions options;"], page).Any());
 
-    private static IEnumerable<string> ErrorsIn(IEnumerable<string> blocks, string page)
+    internal static IEnumerable<string> ErrorsIn(IEnumerable<string> blocks, string page)
     {
         CSharpCompilation project = Empty.AddReferences(PackageReferences.Of(["Coordinator.Client", "xunit", .. PackageReferences.NamedIn(page)]));
         List<(string Code, string Usings, BaseTypeDeclarationSyntax[] Types)> examples = [];
@@ -102,9 +109,9 @@ public sealed class CSharpExamplesTests
                 .SelectMany(other => other.Types.Select(type => (Name: type.Identifier.Text, Code: other.Usings + type)))
                 .ExceptBy(example.Types.Select(type => type.Identifier.Text), type => type.Name).Select(type => CSharpSyntaxTree.ParseText(type.Code));
             SyntaxTree tree = CSharpSyntaxTree.ParseText(example.Code);
-            // A block that only declares types has no entry point (CS5001). A variable's package can be missing.
+            // The package of a page variable's type can be missing.
             return project.AddSyntaxTrees([tree, .. otherTypes]).AddSyntaxTrees(index == 0 ? [] : [Variables]).GetDiagnostics()
-                .Where(error => error.Severity == DiagnosticSeverity.Error && error.Id != "CS5001" && error.Location.SourceTree != Variables)
+                .Where(error => error.Severity >= DiagnosticSeverity.Warning && !Tolerated.Contains(error.Id) && error.Location.SourceTree != Variables)
                 .Select(error => $"Block {index + 1}: {error.Id} {error.GetMessage(CultureInfo.InvariantCulture)}\n    {LineAt(error.Location)}");
         });
     }

@@ -18,7 +18,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
 
     public async Task DisposeAsync() => await _cluster.DisposeAsync();
 
-    public static TheoryData<string, LinkFrame[]> Nonsense => new()
+    public static IEnumerable<object?[]> Nonsense => new TheoryData<string, LinkFrame[]>
     {
         { "Unexpected Hello frame", [new LinkFrame { Hello = RawLink.Hello() }] },
         { "Unexpected None frame", [new LinkFrame { CorrelationId = 1 }] },
@@ -30,7 +30,7 @@ public sealed class OpenLinkTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Nonsense))]
-    public async Task An_invalid_frame_closes_only_its_own_link_and_the_reason_is_logged(string because, LinkFrame[] frames)
+    internal async Task An_invalid_frame_closes_only_its_own_link_and_the_reason_is_logged(string because, LinkFrame[] frames)
     {
         using RawLink a = await RawLink.ConnectAsync(_b.Links.Address);
         await a.SendSealedAsync(await OpenAsync(a), frames);

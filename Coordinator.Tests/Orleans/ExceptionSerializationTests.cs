@@ -40,7 +40,7 @@ public sealed class ExceptionSerializationTests
     ];
 
     [Fact]
-    public void Every_public_exception_arrives_with_its_properties()
+    public void Every_public_or_registered_exception_arrives_with_its_properties()
     {
         IEnumerable<Type> exceptions = Directory.GetFiles(AppContext.BaseDirectory, "Coordinator.*.dll").Select(Path.GetFileNameWithoutExtension)
             .Except(["Coordinator.Tests", "Coordinator.Simulation", "Coordinator.Benchmarks", "Coordinator.Client.Analyzers", "Coordinator.Hosting.Aspire"])

@@ -178,7 +178,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
 
     protected Task RestAsync() => UntilAsync(() => Peers.Count == 3 && Peers.All(peer => peer.Status.IsQuiesced), "the group is quiesced");
 
-    protected Task UntilAllAreAsync(ServiceState state) =>
+    private protected Task UntilAllAreAsync(ServiceState state) =>
         UntilAsync(() => Peers.Count == 3 && Peers.All(peer => peer.Status.Service == state), $"all are {state}");
 
     /// <summary>Waits until the group has exactly the specified voters and all of them have caught up.</summary>

@@ -1,6 +1,5 @@
 using Coordinator.Contracts;
 using Coordinator.Replica;
-using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Replica;
 

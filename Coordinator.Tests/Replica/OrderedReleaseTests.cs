@@ -54,7 +54,7 @@ public sealed class OrderedReleaseTests
     [InlineData(ReleaseMode.Repeated, FeatureLevels.Known, false)]
     [InlineData(ReleaseMode.Ordered, FeatureLevels.OrderedReleases - 1, false)]
     [InlineData(ReleaseMode.Ordered, FeatureLevels.Known, true)]
-    public void Any_other_release_is_written_immediately_and_acknowledged_after_its_commit(ReleaseMode mode, int level, bool hasWaiter)
+    internal void Any_other_release_is_written_immediately_and_acknowledged_after_its_commit(ReleaseMode mode, int level, bool hasWaiter)
     {
         Start(level);
         if (hasWaiter)

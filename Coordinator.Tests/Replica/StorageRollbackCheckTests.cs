@@ -117,7 +117,7 @@ public sealed class StorageRollbackCheckTests
     [InlineData(StoredEpoch - 1, StoredWrite, ServiceState.Running)]
     [InlineData(StoredEpoch - 1, StoredWrite + 1, ServiceState.Quarantined)]
     [InlineData(StoredEpoch + 1, StoredWrite, ServiceState.Comparing)]
-    public void Late_copy_of_the_marker_counts_unless_a_successor_might_have_written_it(long epoch, long writeSeq, ServiceState expected)
+    internal void Late_copy_of_the_marker_counts_unless_a_successor_might_have_written_it(long epoch, long writeSeq, ServiceState expected)
     {
         MachineUnderTest peer = Activated((StorageWitness?)null);
         peer.Turn();
@@ -140,7 +140,7 @@ public sealed class StorageRollbackCheckTests
         Assert.NotNull(peer.Effects.RecordWitness);
     }
 
-    public static TheoryData<StorageWitness?> NotVouching => new()
+    public static IEnumerable<object?[]> NotVouching => new TheoryData<StorageWitness?>
     {
         { null },
         { File() with { Moment = Then with { Timeline = 2 } } },
@@ -151,7 +151,7 @@ public sealed class StorageRollbackCheckTests
 
     [Theory]
     [MemberData(nameof(NotVouching))]
-    public void Peer_without_a_matching_durability_marker_waits_for_all_voters(StorageWitness? file)
+    internal void Peer_without_a_matching_durability_marker_waits_for_all_voters(StorageWitness? file)
     {
         MachineUnderTest peer = Activated(file);
         peer.Turn();
@@ -179,7 +179,7 @@ public sealed class StorageRollbackCheckTests
     [Theory]
     [InlineData(StoredEpoch, ServiceState.Quarantined)]
     [InlineData(StoredEpoch + 4, ServiceState.Stopped)]
-    public void Peer_reads_its_stored_epoch_to_distinguish_a_rollback_from_a_takeover(long inRow, ServiceState expected)
+    internal void Peer_reads_its_stored_epoch_to_distinguish_a_rollback_from_a_takeover(long inRow, ServiceState expected)
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();

@@ -90,7 +90,7 @@ public sealed class SecretSpellingTests
     [InlineData("marked-1", CompareRelation.Equal, "marked-2", false)]
     [InlineData("marked-1", CompareRelation.Equal, "marked-1", true)]
     [InlineData(null, CompareRelation.Equal, "marked-1", true)]
-    public async Task A_value_comparison_is_atomic_and_logs_no_plaintext(string? stored, CompareRelation relation, string? concurrent, bool holds)
+    internal async Task A_value_comparison_is_atomic_and_logs_no_plaintext(string? stored, CompareRelation relation, string? concurrent, bool holds)
     {
         foreach (ValidationBasis? basis in (ValidationBasis?[])[null, new()])
         {

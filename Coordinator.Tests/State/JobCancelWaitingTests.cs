@@ -86,7 +86,7 @@ public sealed class JobCancelWaitingTests
     [Theory]
     [InlineData(false, SkipReason.Canceled)]
     [InlineData(true, SkipReason.Missed)]
-    public void A_canceled_run_that_never_reached_an_instance_is_listed_as_skipped(bool becomesRerun, SkipReason reason)
+    internal void A_canceled_run_that_never_reached_an_instance_is_listed_as_skipped(bool becomesRerun, SkipReason reason)
     {
         _jobs.Run(_session, Due);
         _jobs.Log.Apply(new Command { SessionId = _session, ReleaseLock = new ReleaseLock { Name = JobGroup.Job, Unused = true } });

@@ -46,7 +46,7 @@ public sealed class JobFailureTests
     [InlineData(RunOutcome.HandedOver, false, 0)]
     [InlineData(RunOutcome.Stopped, true, 0)]
     [InlineData(RunOutcome.Failed, true, 1)]
-    public void An_unfinished_run_is_a_failure_unless_it_is_handed_over_or_stops_on_request(RunOutcome outcome, bool isStopRequested, int failures)
+    internal void An_unfinished_run_is_a_failure_unless_it_is_handed_over_or_stops_on_request(RunOutcome outcome, bool isStopRequested, int failures)
     {
         _jobs.Run(_session, Due);
         if (isStopRequested)

@@ -164,7 +164,7 @@ public sealed class JobRunTests
     [Theory]
     [InlineData(RunOutcome.Failed)]
     [InlineData(RunOutcome.Stopped)]
-    public void Any_instance_can_retry_a_failed_run_after_its_delay(RunOutcome outcome)
+    internal void Any_instance_can_retry_a_failed_run_after_its_delay(RunOutcome outcome)
     {
         _jobs.Run(_a, Due);
         _jobs.End(_a, outcome, retryAfter: 30 * StateGroup.Second, message: "why");

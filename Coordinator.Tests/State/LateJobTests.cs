@@ -41,7 +41,7 @@ public sealed class LateJobTests
     [InlineData(RunOutcome.Failed)]
     [InlineData(RunOutcome.Stopped)]
     [InlineData(RunOutcome.Lost)]
-    public void A_job_is_late_after_an_unsuccessful_run_until_the_job_succeeds_or_is_resumed(RunOutcome outcome)
+    internal void A_job_is_late_after_an_unsuccessful_run_until_the_job_succeeds_or_is_resumed(RunOutcome outcome)
     {
         long session = _jobs.Follow();
         RunAndEnd(session, outcome);

@@ -76,7 +76,7 @@ public sealed class PeerChangeTests
 
     [Theory]
     [MemberData(nameof(Repeatable))]
-    public void Repeated_peer_change_succeeds_and_changes_nothing(PeerChange[] changes)
+    internal void Repeated_peer_change_succeeds_and_changes_nothing(PeerChange[] changes)
     {
         _group.ChangePeers(StateGroup.Add(4));
         _group.ChangePeers(changes);
@@ -89,7 +89,7 @@ public sealed class PeerChangeTests
         Assert.Same(before, Now);
     }
 
-    public static TheoryData<PeerChange[]> Repeatable() => new()
+    public static IEnumerable<object?[]> Repeatable() => new TheoryData<PeerChange[]>
     {
         new[] { StateGroup.Add(5) },
         new[] { StateGroup.Add(5, voter: true), StateGroup.Remove(1) },

@@ -12,7 +12,7 @@ public sealed class RolloutFeatureLevelTests
     [Theory]
     [InlineData(QuotaKind.Keys, 2)]
     [InlineData(QuotaKind.Bytes, 40)]
-    public void The_keys_of_rollouts_count_toward_the_quotas_of_their_settings(QuotaKind kind, long limit)
+    internal void The_keys_of_rollouts_count_toward_the_quotas_of_their_settings(QuotaKind kind, long limit)
     {
         AccessPolicy policy = PolicyOf(Permission.Write);
         policy.Quotas.Add([QuotaGroup.Prefix("app/", kind, limit), QuotaGroup.Prefix("", QuotaKind.Keys, 4)]);

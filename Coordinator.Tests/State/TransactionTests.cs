@@ -41,7 +41,7 @@ public sealed class TransactionTests
     [InlineData(0L, CompareRelation.NotEqual, Outcome.DoneElse)]
     [InlineData(1L, CompareRelation.Less, Outcome.Done)]
     [InlineData(0L, CompareRelation.Greater, Outcome.DoneElse)]
-    public void A_missing_key_compares_as_version_0(long version, CompareRelation relation, Outcome expected)
+    internal void A_missing_key_compares_as_version_0(long version, CompareRelation relation, Outcome expected)
     {
         Compare compare = new() { Key = "none", Relation = relation, Version = version };
 

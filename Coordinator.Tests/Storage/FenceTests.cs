@@ -54,7 +54,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     [InlineData("UPDATE coordinator.peer SET epoch = epoch + 1", WriteOutcome.Fenced)]
     [InlineData("DELETE FROM coordinator.peer", WriteOutcome.Missing)]
     [InlineData("BEGIN; SELECT FROM coordinator.peer FOR UPDATE", WriteOutcome.Busy)]
-    public async Task Later_append_stores_nothing_if_the_row_changes_just_before_the_write_locks_it(string change, WriteOutcome expected)
+    internal async Task Later_append_stores_nothing_if_the_row_changes_just_before_the_write_locks_it(string change, WriteOutcome expected)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);

@@ -55,7 +55,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         await Server.DropDatabaseAsync(Database);
     }
 
-    protected static PeerKey Key(long peer) => new(1, new PeerId(peer));
+    private protected static PeerKey Key(long peer) => new(1, new PeerId(peer));
 
     protected static Entry Entry(long index, long term = 1, string data = "x", long stamp = 0) =>
         new(new Term(term), index, EntryType.Normal, Encoding.UTF8.GetBytes(data), stamp);
@@ -63,14 +63,14 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     protected static HardState Hard(long term = 1, long vote = 0, long commit = SnapshotIndex) =>
         new(new Term(term), new PeerId(vote), commit);
 
-    protected static IEnumerable<string> Texts(LoadedPeer peer) =>
+    private protected static IEnumerable<string> Texts(LoadedPeer peer) =>
         peer.Entries.Select(e => $"{e.Index}:{e.Term}:{Encoding.UTF8.GetString(e.Data.Span)}");
 
     /// <summary>
     /// Returns options with timeouts that are long enough for a busy disk. A test that needs a timeout to expire sets a
     /// shorter timeout.
     /// </summary>
-    protected PeerDatabaseOptions Options(int? proxyPort = null) => new()
+    private protected PeerDatabaseOptions Options(int? proxyPort = null) => new()
     {
         ConnectionString = proxyPort is { } port
             ? Server.ConnectionString(Database, "127.0.0.1", port)
@@ -80,9 +80,9 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     };
 
     /// <summary>Returns options that bypass the pooler even if the storage tests run through one.</summary>
-    protected PeerDatabaseOptions DirectOptions() => Options() with { ConnectionString = Server.ConnectionString(Database) };
+    private protected PeerDatabaseOptions DirectOptions() => Options() with { ConnectionString = Server.ConnectionString(Database) };
 
-    protected async Task<PeerDatabase> OpenAsync(
+    private protected async Task<PeerDatabase> OpenAsync(
         PeerDatabaseOptions? options = null, TimeProvider? time = null, ILoggerFactory? logs = null)
     {
         PeerDatabase database = await PeerDatabase.OpenAsync(
@@ -91,7 +91,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         return database;
     }
 
-    protected async Task<PeerDatabase> OpenBootstrappedAsync(PeerDatabaseOptions? options = null, TimeProvider? time = null)
+    private protected async Task<PeerDatabase> OpenBootstrappedAsync(PeerDatabaseOptions? options = null, TimeProvider? time = null)
     {
         if (HasBatches)
             await TakeAllStepsAsync();
@@ -107,7 +107,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     /// </summary>
     protected Task TakeAllStepsAsync() => SchemaMigrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Select(step => new SchemaMigrationStep(step.Sql))]);
 
-    protected static NewPeer NewPeer(long peer) =>
+    private protected static NewPeer NewPeer(long peer) =>
         new(Key(peer), Guid.NewGuid(), Hard(), SnapshotIndex, new Term(1), SnapshotData);
 
     protected PostgresProxy StartProxy()
@@ -125,14 +125,14 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         return pooler;
     }
 
-    protected static async Task<LoadedPeer> ActivateAsync(PeerDatabase database, long peer = 1) =>
+    private protected static async Task<LoadedPeer> ActivateAsync(PeerDatabase database, long peer = 1) =>
         Activated(await database.ActivateAsync(Key(peer), "test", CancellationToken.None));
 
-    protected static Task<ActivationResult> ReactivateAsync(PeerDatabase database, LoadedPeer peer, long? writeSeq = null) =>
+    private protected static Task<ActivationResult> ReactivateAsync(PeerDatabase database, LoadedPeer peer, long? writeSeq = null) =>
         database.ReactivateAsync(peer.Key, peer.Epoch, writeSeq ?? peer.WriteSeq, "test", CancellationToken.None);
 
     /// <summary>Reactivates the peer, and retries while the database is unavailable, as a real peer does.</summary>
-    protected static async Task<LoadedPeer> ReactivatedAsync(PeerDatabase database, LoadedPeer peer, long? writeSeq = null)
+    private protected static async Task<LoadedPeer> ReactivatedAsync(PeerDatabase database, LoadedPeer peer, long? writeSeq = null)
     {
         ActivationResult result = new ActivationResult.Missing();
         await UntilAsync(
@@ -145,14 +145,14 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         return Activated(result);
     }
 
-    protected static LoadedPeer Activated(ActivationResult result) =>
+    private protected static LoadedPeer Activated(ActivationResult result) =>
         Assert.IsType<ActivationResult.Activated>(result).Peer;
 
     /// <summary>
     /// Creates a write for the peer. <paramref name="number"/> is the one-based position of the write within the peer's
     /// activation.
     /// </summary>
-    protected static PeerWrite Write(LoadedPeer peer, int number = 1, HardState? state = null, params Entry[] entries) =>
+    private protected static PeerWrite Write(LoadedPeer peer, int number = 1, HardState? state = null, params Entry[] entries) =>
         new()
         {
             Key = peer.Key,

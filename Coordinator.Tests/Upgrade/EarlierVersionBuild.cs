@@ -60,6 +60,25 @@ internal sealed class EarlierVersionBuild
     /// <summary>Returns the assembly of <see cref="LoadProgram"/> and <see cref="ServingInstanceProgram"/>.</summary>
     public async Task<string> LoadProgramAsync() => Path.Combine(await OutputOfAsync(LoadProject), $"{LoadProject}.dll");
 
+    /// <summary>Returns the text of the release's files that match Git pathspecs, by path. Builds nothing.</summary>
+    public async Task<Dictionary<string, string>> ReadFilesAsync(params string[] pathspecs)
+    {
+        DirectoryInfo folder = Directory.CreateTempSubdirectory("release-");
+        try
+        {
+            string archive = Path.Combine(folder.FullName, "files.tar");
+            await RunAsync(["git", "-C", RepositoryRoot.Path, "archive", "--format=tar", "--output", archive, _commit, "--", .. pathspecs]);
+            DirectoryInfo files = folder.CreateSubdirectory("files");
+            await TarFile.ExtractToDirectoryAsync(archive, files.FullName, overwriteFiles: false);
+            return files.EnumerateFiles("*", SearchOption.AllDirectories)
+                .ToDictionary(file => Path.GetRelativePath(files.FullName, file.FullName).Replace('\\', '/'), file => File.ReadAllText(file.FullName));
+        }
+        finally
+        {
+            folder.Delete(recursive: true);
+        }
+    }
+
     private async Task<string> OutputOfAsync(string project)
     {
         await _built.Value;

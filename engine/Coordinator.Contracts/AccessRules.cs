@@ -3,7 +3,7 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Contracts;
 
 /// <summary>The part of <see cref="CommandRules"/> that validates access policies and access tokens.</summary>
-public static class AccessRules
+internal static class AccessRules
 {
     /// <summary>
     /// The maximum number of roles in an access policy. The same limit applies to the number of role bindings.

@@ -3,7 +3,7 @@ namespace Coordinator.Contracts;
 /// <summary>
 /// Validates cluster management requests independently of the replicated state. See also <see cref="CommandRules"/>.
 /// </summary>
-public static class ClusterRules
+internal static class ClusterRules
 {
     internal const int MaxReportedFlags = 500;
 

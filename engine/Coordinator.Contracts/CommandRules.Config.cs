@@ -3,7 +3,7 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Contracts;
 
 /// <summary>Validates commands that change the configuration.</summary>
-public static partial class CommandRules
+internal static partial class CommandRules
 {
     private static (ErrorCode, string)? CheckPut(Command command, PutConfig put)
     {

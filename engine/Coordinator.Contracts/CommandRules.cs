@@ -4,7 +4,7 @@ namespace Coordinator.Contracts;
 /// Validates commands independently of the replicated state. The client, the silo and the replica use the same checks,
 /// so all of them reject the same commands.
 /// </summary>
-public static partial class CommandRules
+internal static partial class CommandRules
 {
     private const long MicrosecondsPerTick = TimeSpan.TicksPerMicrosecond;
 

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Coordinator.Contracts;
 
 /// <summary>Formats durations for messages. This type is not intended for use by applications.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class DurationFormat
+internal static class DurationFormat
 {
     /// <summary>Returns a rounded duration with its unit, such as <c>2.5 s</c> or <c>10 min</c>.</summary>
     public static string Of(TimeSpan duration)

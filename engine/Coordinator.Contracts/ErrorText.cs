@@ -5,7 +5,7 @@ namespace Coordinator.Contracts;
 /// <summary>
 /// Provides readable messages for the errors of the replicated state, whose results contain only an error code.
 /// </summary>
-public static class ErrorText
+internal static class ErrorText
 {
     /// <summary>Returns the message for an error code, or an empty string for <see cref="ErrorCode.Ok"/>.</summary>
     public static string Of(ErrorCode code) => code switch

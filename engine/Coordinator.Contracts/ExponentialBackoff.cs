@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Coordinator.Contracts;
 
 /// <summary>
@@ -9,8 +7,7 @@ namespace Coordinator.Contracts;
 /// <param name="initialDelay">The first delay.</param>
 /// <param name="maxDelay">The longest delay.</param>
 /// <param name="random">The source of jitter. A seeded source makes the delays reproducible.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ExponentialBackoff(TimeSpan initialDelay, TimeSpan maxDelay, Random? random = null)
+internal sealed class ExponentialBackoff(TimeSpan initialDelay, TimeSpan maxDelay, Random? random = null)
 {
     private readonly Random _random = random ?? Random.Shared;
     private int _doublings;

@@ -1,7 +1,7 @@
 namespace Coordinator.Contracts;
 
 /// <summary>Creates responses to requests that another silo forwarded.</summary>
-public static class ForwardedAnswers
+internal static class ForwardedAnswers
 {
     /// <summary>Creates a final response that reports a failure.</summary>
     public static ForwardedAnswer Failed(ErrorCode code, string message) =>

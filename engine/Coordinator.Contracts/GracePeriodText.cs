@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using System.Globalization;
 
 namespace Coordinator.Contracts;
 
 /// <summary>The description of a grace period that errors, events, health checks and <c>coordctl</c> share.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class GracePeriodText
+internal static class GracePeriodText
 {
     internal const string Remedy = "If all former holders have stopped, run coordctl end-hold-back --former-holders-stopped. "
         + "If Coordinator runs inside an application, add --database with its connection string.";

@@ -9,7 +9,7 @@ namespace Coordinator.Contracts;
 /// <remarks>
 /// All silos and clients must agree on the mapping for the lifetime of a cluster, so the algorithm must never change.
 /// </remarks>
-public static class GroupOfName
+internal static class GroupOfName
 {
     private const ulong OffsetBasis = 14_695_981_039_346_656_037;
     private const ulong Prime = 1_099_511_628_211;

@@ -7,7 +7,7 @@ namespace Coordinator.Contracts;
 /// <remarks>
 /// The silo calls this class after it has validated the names. It does not rely on the group that the client computed.
 /// </remarks>
-public static class GroupRules
+internal static class GroupRules
 {
     /// <summary>Determines the group that serves a request.</summary>
     /// <param name="said">
@@ -183,4 +183,4 @@ public static class GroupRules
 /// <summary>The result of routing a request.</summary>
 /// <param name="Group">The group that serves the request, unless the request is rejected.</param>
 /// <param name="Refusal">The error, or <see langword="null"/> if the request was routed.</param>
-public readonly record struct GroupRoute(int Group, (ErrorCode Code, string Message)? Refusal);
+internal readonly record struct GroupRoute(int Group, (ErrorCode Code, string Message)? Refusal);

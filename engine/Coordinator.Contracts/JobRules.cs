@@ -1,7 +1,7 @@
 namespace Coordinator.Contracts;
 
 /// <summary>The part of <see cref="CommandRules"/> that validates commands for scheduled jobs.</summary>
-public static class JobRules
+internal static class JobRules
 {
     /// <summary>The placeholder value that an acquire request must carry if it starts a job run.</summary>
     /// <remarks>

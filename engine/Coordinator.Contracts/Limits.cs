@@ -4,7 +4,7 @@ namespace Coordinator.Contracts;
 /// The limits that all silos and clients share. A request that exceeds a limit fails with a specific error and changes
 /// nothing.
 /// </summary>
-public static class Limits
+internal static class Limits
 {
     /// <summary>The maximum length of a name or key, in UTF-8 bytes.</summary>
     public const int NameBytesMax = 1024;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.InteropServices;
 using System.Security;
 using System.Security.Cryptography;
@@ -8,8 +7,7 @@ using Microsoft.Win32;
 namespace Coordinator.Contracts;
 
 /// <summary>Identifies the scope in which processes share a monotonic clock and file locks.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class MachineBoot
+internal static class MachineBoot
 {
     /// <summary>A hash of the identity of this machine's current boot, or 0 if the identity is unavailable.</summary>
     public static long Id { get; } = ReadIdentity() is { Length: > 0 } identity ? BitConverter.ToInt64(SHA256.HashData(identity)) : 0;

@@ -1,7 +1,7 @@
 namespace Coordinator.Contracts;
 
 /// <summary>Validates queries independently of the replicated state. See also <see cref="CommandRules"/>.</summary>
-public static class QueryRules
+internal static class QueryRules
 {
     /// <summary>Validates a query.</summary>
     /// <returns>The validation error, or <see langword="null"/> if <paramref name="query"/> is valid.</returns>

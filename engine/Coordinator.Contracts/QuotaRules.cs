@@ -3,7 +3,7 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Contracts;
 
 /// <summary>The part of <see cref="AccessRules"/> that validates quotas and describes quota errors.</summary>
-public static class QuotaRules
+internal static class QuotaRules
 {
     /// <summary>The maximum number of quotas in a policy.</summary>
     public const int QuotasMax = 1000;

@@ -9,7 +9,7 @@ namespace Coordinator.Contracts;
 /// <remarks>
 /// For example, "~releases/app/…" always has the same permissions as "app/…" and is stored in the same Raft group.
 /// </remarks>
-public static class ReleaseNames
+internal static class ReleaseNames
 {
     private const string Root = "~releases";
 

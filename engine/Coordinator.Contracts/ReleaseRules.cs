@@ -1,7 +1,7 @@
 namespace Coordinator.Contracts;
 
 /// <summary>Defines the size of a rollout, whose transactions can be larger than other transactions.</summary>
-public static class ReleaseRules
+internal static class ReleaseRules
 {
     /// <summary>The maximum number of settings that one rollout can change.</summary>
     public const int ChangesMax = 2000;

@@ -12,7 +12,7 @@ namespace Coordinator.Contracts;
 /// requests eventually yield at the same time. For example, a request that starts at 0 s yields at 0.25, 0.5, 0.75, 1,
 /// 1.5, 2, 3, 4, 6 and 8 s.
 /// </remarks>
-public static class ReservationRules
+internal static class ReservationRules
 {
     /// <summary>
     /// How long a multi-resource request waits before it reserves the resources that are free, in microseconds. This is

@@ -9,7 +9,7 @@ namespace Coordinator.Contracts;
 /// "..". Control characters, unpaired surrogates and U+FFFD are not allowed. Only the names that
 /// <see cref="ReleaseNames"/> defines are reserved.
 /// </remarks>
-public static class ResourceName
+internal static class ResourceName
 {
     private static readonly SearchValues<char> PrintableAscii =
         SearchValues.Create(" !\"#$%&'()*+,-./0123456789:;<=>?@ABCDEFGHIJKLMNOPQRSTUVWXYZ[\\]^_`abcdefghijklmnopqrstuvwxyz{|}~");

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Text;
 using Coordinator.Contracts.Settings;
 
@@ -8,8 +7,7 @@ namespace Coordinator.Contracts;
 /// Defines a <see cref="SettingsVersion"/>. An application instance computes it when it validates a change, and each
 /// replica computes it again when it applies the change. Changing the definition requires a new feature level.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class ValidationRules
+internal static class ValidationRules
 {
     /// <summary>The maximum number of sources in a validation basis.</summary>
     public const int MaxSources = 256;

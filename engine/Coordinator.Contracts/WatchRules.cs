@@ -1,7 +1,7 @@
 namespace Coordinator.Contracts;
 
 /// <summary>Validates watches independently of the replicated state. See also <see cref="CommandRules"/>.</summary>
-public static class WatchRules
+internal static class WatchRules
 {
     /// <summary>Validates a watch.</summary>
     /// <returns>The validation error, or <see langword="null"/> if <paramref name="watch"/> is valid.</returns>

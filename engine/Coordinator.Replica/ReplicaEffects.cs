@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
@@ -12,8 +11,7 @@ namespace Coordinator.Replica;
 /// The host can perform the items in any order, but must perform them before the work of a later turn. The replica
 /// reuses this object, so the host must finish reading it before the next turn begins.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ReplicaEffects
+internal sealed class ReplicaEffects
 {
     /// <summary>The messages for other peers. Delivery is best effort.</summary>
     public List<Envelope> Send { get; } = [];
@@ -138,5 +136,4 @@ public sealed class ReplicaEffects
 /// The sequence number of the last write that the database acknowledged. If the peer's row has a lower number, the
 /// database was rolled back.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ReactivationRequest(long Epoch, long AcknowledgedWriteSeq);
+internal sealed record ReactivationRequest(long Epoch, long AcknowledgedWriteSeq);

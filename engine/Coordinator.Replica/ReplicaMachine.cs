@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Raft;
 using Coordinator.Replica.Failover;
@@ -18,8 +17,7 @@ namespace Coordinator.Replica;
 /// after that state is durable. A command completes only after a quorum has stored it, except for an ordered release
 /// (safety rule 32).
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ReplicaMachine
+internal sealed class ReplicaMachine
 {
     private readonly ReplicaContext _replica;
     private readonly ReplicaAvailabilityController _service;

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ServiceState
+internal enum ServiceState
 {
     Running,
 
@@ -54,8 +52,7 @@ public enum ServiceState
 /// rule 9). The correct state is then unknown.
 /// </param>
 /// <param name="Detail">The reason why the replica is not running, or the problem of its database.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ReplicaStatus(
+internal sealed record ReplicaStatus(
     PeerId Peer,
     ServiceState Service,
     RaftState Role,

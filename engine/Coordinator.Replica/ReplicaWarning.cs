@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica;
@@ -6,8 +5,7 @@ namespace Coordinator.Replica;
 /// <summary>
 /// A condition on a leader that an operator should know about. Warnings are informational and affect no decision.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract record ReplicaWarning
+internal abstract record ReplicaWarning
 {
     private ReplicaWarning()
     {

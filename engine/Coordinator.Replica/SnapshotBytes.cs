@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica;
@@ -8,8 +7,7 @@ namespace Coordinator.Replica;
 /// <param name="Id">
 /// The ID of the snapshot. Together with the epoch, it identifies the snapshot's chunks in storage.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SnapshotBytes(long Epoch, long Id, SnapshotSource Source)
+internal sealed record SnapshotBytes(long Epoch, long Id, SnapshotSource Source)
 {
     /// <summary>Creates an instance from a serialized snapshot.</summary>
     public SnapshotBytes(long Epoch, long Id, long Index, Term Term, ReadOnlyMemory<byte> Data)

@@ -83,7 +83,10 @@ internal sealed class CoordinatorExceptionCodec<T>(ICodecProvider codecs, TypeCo
     }
 }
 
-/// <summary>Registers the codec for each public exception of the Coordinator packages that are installed.</summary>
+/// <summary>
+/// Registers the codec for each exception that can leave an installed Coordinator package. Orleans sends the full names
+/// of these types, so the internal ones cannot be renamed either.
+/// </summary>
 internal sealed class CoordinatorExceptionCodecRegistration : TypeManifestProviderBase
 {
     private static readonly Type[] Referenced =

@@ -12,7 +12,7 @@ namespace Coordinator.Contracts.Orleans;
 /// connection. Messages are numbered, and a missing message ends the connection like a broken WebSocket.
 /// </remarks>
 [Alias("Coordinator.Connection")]
-public interface IConnectionGrain : IGrainWithGuidKey
+internal interface IConnectionGrain : IGrainWithGuidKey
 {
     /// <summary>Sends the client's next message. The first message opens the connection.</summary>
     /// <param name="number">The zero-based sequence number of the message.</param>

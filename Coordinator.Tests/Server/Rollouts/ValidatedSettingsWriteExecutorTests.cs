@@ -67,7 +67,7 @@ public sealed class ValidatedSettingsWriteExecutorTests
     [Theory]
     [InlineData(Command.OperationOneofCase.AcquireLease)]
     [InlineData(Command.OperationOneofCase.PutConfig)]
-    public async Task The_lease_is_released_if_the_caller_cancels(Command.OperationOneofCase during)
+    internal async Task The_lease_is_released_if_the_caller_cancels(Command.OperationOneofCase during)
     {
         using CancellationTokenSource caller = new();
         await using LeasingGroups groups = new(async (command, apply) =>

@@ -21,7 +21,7 @@ public sealed class WireLimitTests : IAsyncLifetime
 
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
-    public static TheoryData<string, ClientFrame> UnusableFirstFrames => new()
+    public static IEnumerable<object?[]> UnusableFirstFrames => new TheoryData<string, ClientFrame>
     {
         { "not a hello", WireConnectionTests.Get(1) },
         { "another version", new ClientFrame { Hello = new Hello { ProtocolVersion = 2 } } },
@@ -31,7 +31,7 @@ public sealed class WireLimitTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(UnusableFirstFrames))]
-    public async Task A_connection_that_does_not_start_with_a_valid_hello_is_rejected(string why, ClientFrame frame)
+    internal async Task A_connection_that_does_not_start_with_a_valid_hello_is_rejected(string why, ClientFrame frame)
     {
         Assert.NotEmpty(why);
         using WireTestClient client = new(await _silo.OpenSocketAsync());
@@ -77,7 +77,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         Assert.Contains("silo-1", Encoding.Latin1.GetString(received.ToArray()), StringComparison.Ordinal);
     }
 
-    public static TheoryData<string, ClientFrame[]> UnusableFrames => new()
+    public static IEnumerable<object?[]> UnusableFrames => new TheoryData<string, ClientFrame[]>
     {
         { "a second hello", [new ClientFrame { Hello = new Hello { ProtocolVersion = 1 } }] },
         { "no body", [new ClientFrame { CorrelationId = 9 }] },
@@ -88,7 +88,7 @@ public sealed class WireLimitTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(UnusableFrames))]
-    public async Task A_frame_that_violates_the_protocol_ends_the_connection_with_an_error_code(string why, ClientFrame[] frames)
+    internal async Task A_frame_that_violates_the_protocol_ends_the_connection_with_an_error_code(string why, ClientFrame[] frames)
     {
         Assert.NotEmpty(why);
         using WireTestClient other = await _silo.ConnectAsync();

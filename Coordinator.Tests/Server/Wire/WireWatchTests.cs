@@ -103,7 +103,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         await UntilAsync(() => watches.Open == 0);
     }
 
-    public static TheoryData<string, Watch, ErrorCode> BadWatches => new()
+    public static IEnumerable<object?[]> BadWatches => new TheoryData<string, Watch, ErrorCode>
     {
         { "of nothing", new Watch(), ErrorCode.InvalidRequest },
         { "of no key", new Watch { Config = new WatchConfig() }, ErrorCode.InvalidName },
@@ -125,7 +125,7 @@ public sealed class WireWatchTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(BadWatches))]
-    public async Task An_invalid_watch_gets_an_error_code_and_the_connection_stays_open(string why, Watch watch, ErrorCode code)
+    internal async Task An_invalid_watch_gets_an_error_code_and_the_connection_stays_open(string why, Watch watch, ErrorCode code)
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();

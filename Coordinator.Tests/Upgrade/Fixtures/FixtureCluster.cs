@@ -7,7 +7,6 @@ using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Guarantees.Signals;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Xunit.Abstractions;
 

@@ -10,7 +10,7 @@ namespace Coordinator.Contracts.Framing;
 /// <remarks>
 /// Unknown fields are discarded, so that data that this version does not understand cannot reach the log.
 /// </remarks>
-public sealed class FrameDecoder<T> where T : class, IMessage<T>
+internal sealed class FrameDecoder<T> where T : class, IMessage<T>
 {
     private readonly MessageParser<T> _parser;
     private readonly Func<T, Fragment?> _fragmentOf;
@@ -149,7 +149,7 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
 }
 
 /// <summary>Creates decoders for both directions of a client connection and for links between silos.</summary>
-public static class FrameDecoder
+internal static class FrameDecoder
 {
     public static FrameDecoder<LinkFrame> ForLink(ReassemblyLimits limits) =>
         new(LinkFrame.Parser, frame => frame.Fragment, limits);

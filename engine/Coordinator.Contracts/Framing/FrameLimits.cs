@@ -1,7 +1,7 @@
 namespace Coordinator.Contracts.Framing;
 
 /// <summary>Size limits of the wire protocol. Two frames of the maximum size always fit in one message.</summary>
-public static class FrameLimits
+internal static class FrameLimits
 {
     /// <summary>The size of the little-endian length prefix before each frame.</summary>
     public const int HeaderBytes = sizeof(int);
@@ -34,7 +34,7 @@ public static class FrameLimits
 /// <summary>Limits the amount of data that a receiver reassembles from fragments.</summary>
 /// <param name="FrameBytesMax">The maximum size of one frame.</param>
 /// <param name="TotalBytesMax">The maximum total size of all incomplete frames on a connection.</param>
-public sealed record ReassemblyLimits(int FrameBytesMax, int TotalBytesMax)
+internal sealed record ReassemblyLimits(int FrameBytesMax, int TotalBytesMax)
 {
     /// <summary>Gets the limits for the requests that a silo receives.</summary>
     public static ReassemblyLimits Requests { get; } = new(Limits.RequestBytesMax + FrameLimits.EnvelopeBytesMax, 8 * 1024 * 1024);

@@ -4,4 +4,4 @@ namespace Coordinator.Contracts.Framing;
 /// Describes why received bytes could not be decoded as frames. The connection cannot be read further, because the
 /// start of the next frame is unknown.
 /// </summary>
-public sealed record FramingError(ErrorCode Code, string Message);
+internal sealed record FramingError(ErrorCode Code, string Message);

@@ -12,7 +12,7 @@ namespace Coordinator.Contracts.Framing;
 /// and are also sent in order. <see cref="PendingBytes"/> always equals the size of the data that was added and not yet
 /// written.
 /// </remarks>
-public sealed class OutgoingFrames
+internal sealed class OutgoingFrames
 {
     // Another fragment is written only if the message has at least this many free bytes. A smaller fragment is not
     // worth its overhead.

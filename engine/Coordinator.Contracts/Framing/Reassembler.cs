@@ -7,7 +7,7 @@ namespace Coordinator.Contracts.Framing;
 /// The buffered bytes and frames never exceed the limits. A sender that exceeds a limit receives an error, and the
 /// connection is closed.
 /// </remarks>
-public sealed class Reassembler(ReassemblyLimits limits)
+internal sealed class Reassembler(ReassemblyLimits limits)
 {
     private readonly Dictionary<long, ArrayBufferWriter<byte>> _inProgress = [];
 

@@ -11,7 +11,7 @@ namespace Coordinator.Contracts.Framing;
 /// nested message causes an overflow in the parser. The next read then throws <see cref="IndexOutOfRangeException"/> or
 /// <see cref="ArgumentException"/> (protocolbuffers/protobuf issue 26856, which affects all versions so far).
 /// </remarks>
-public static class UntrustedMessage
+internal static class UntrustedMessage
 {
     /// <summary>Parses a message.</summary>
     /// <returns>

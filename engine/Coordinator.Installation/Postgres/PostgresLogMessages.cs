@@ -1,4 +1,3 @@
-
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>The log messages of the private PostgreSQL. Event IDs 1020 to 1033 are stable.</summary>

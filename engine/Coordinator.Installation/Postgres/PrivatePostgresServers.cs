@@ -1,4 +1,3 @@
-
 using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Postgres;

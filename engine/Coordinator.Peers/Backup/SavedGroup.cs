@@ -8,7 +8,7 @@ namespace Coordinator.Grains.Backup;
 /// snapshot at a time, so dispose the result to allow the next request.
 /// </summary>
 /// <param name="state">The snapshot, or <see langword="null"/> if the request was rejected.</param>
-public sealed class SavedGroup(ErrorCode error, string message, SavedState? state, Action? free = null) : IDisposable
+internal sealed class SavedGroup(ErrorCode error, string message, SavedState? state, Action? free = null) : IDisposable
 {
     private Action? _free = free;
 

@@ -20,21 +20,21 @@ public sealed class SnapshotFile
         Sha256 = sha256;
     }
 
-    public SnapshotFileHeader Header { get; }
+    internal SnapshotFileHeader Header { get; }
 
-    public CoordinationState State { get; }
+    internal CoordinationState State { get; }
 
     /// <summary>The SHA-256 hash that is stored at the end of the file.</summary>
     public ReadOnlyMemory<byte> Sha256 { get; }
 
-    public static long LengthOf(SavedState state)
+    internal static long LengthOf(SavedState state)
     {
         ArgumentNullException.ThrowIfNull(state);
         return SnapshotFileHeader.Bytes + (long)state.Bytes.Length + SHA256.HashSizeInBytes;
     }
 
     /// <summary>Lazily enumerates the contents of the file in order, without copying the serialized state.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> PiecesOf(SavedState state)
+    internal static IEnumerable<ReadOnlyMemory<byte>> PiecesOf(SavedState state)
     {
         ArgumentNullException.ThrowIfNull(state);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

@@ -7,7 +7,7 @@ namespace Coordinator.Grains.Backup;
 /// The header that precedes the state in a snapshot file. Fields have fixed offsets and are little-endian, except for
 /// the cluster ID, which is big-endian. A released format version never changes.
 /// </summary>
-public sealed record SnapshotFileHeader
+internal sealed record SnapshotFileHeader
 {
     public const int Bytes = 88;
 

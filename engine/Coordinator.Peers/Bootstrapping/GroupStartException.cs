@@ -1,7 +1,7 @@
 namespace Coordinator.Grains;
 
 /// <summary>The exception that is thrown when the groups cannot start from the stored data.</summary>
-public sealed class GroupStartException(string message) : Exception(message)
+internal sealed class GroupStartException(string message) : Exception(message)
 {
     /// <summary>Creates the exception for a mismatch in the number of groups.</summary>
     /// <param name="isStoredHere">

@@ -3,7 +3,7 @@ using Coordinator.Peers;
 
 namespace Coordinator.Grains;
 
-public partial class GroupGateway
+internal partial class GroupGateway
 {
     /// <summary>
     /// Describes or changes the group's membership. A rejection is returned in the response and is never thrown.

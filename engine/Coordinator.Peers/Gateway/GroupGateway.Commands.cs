@@ -8,7 +8,7 @@ namespace Coordinator.Grains;
 /// Proposes commands to the leader. An acquire request gets its response only when it has been granted or has stopped
 /// waiting (safety rule 16).
 /// </summary>
-public partial class GroupGateway
+internal partial class GroupGateway
 {
     private const string OverloadedText = "The server has too many pending requests. Try again later.";
 

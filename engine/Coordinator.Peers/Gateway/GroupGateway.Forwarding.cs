@@ -8,7 +8,7 @@ namespace Coordinator.Grains;
 /// Invariants: a request that may have reached one silo is never sent to a second silo (safety rule 15). A forwarded
 /// request is forwarded again only if its sender cannot reach the leader's silo, and then only once.
 /// </remarks>
-public partial class GroupGateway
+internal partial class GroupGateway
 {
     private readonly RemoteSiloStatusCache? _others;
     private readonly RequestForwarder? _forwarder;

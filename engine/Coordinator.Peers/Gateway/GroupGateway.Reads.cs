@@ -4,7 +4,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 
-public partial class GroupGateway
+internal partial class GroupGateway
 {
     /// <summary>Executes a query, which waits for its turn during a burst unless it is exempt.</summary>
     internal Task<QueryAnswer> QueryInTurnAsync(RequestBurstLimiter bursts, Query query, CancellationToken abandoned)

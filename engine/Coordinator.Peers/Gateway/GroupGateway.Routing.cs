@@ -8,7 +8,7 @@ namespace Coordinator.Grains;
 /// Finds the local or remote peer that can serve a request, and retries with another peer if that peer is no longer the
 /// leader.
 /// </summary>
-public partial class GroupGateway
+internal partial class GroupGateway
 {
     private static readonly TimeSpan RouteRetry = TimeSpan.FromMilliseconds(50);
 

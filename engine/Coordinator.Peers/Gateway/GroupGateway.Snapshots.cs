@@ -10,7 +10,7 @@ namespace Coordinator.Grains;
 /// Invariant: a silo handles one snapshot at a time, because each snapshot keeps a group's entire state in memory. A
 /// snapshot is in progress from the request until the last byte is sent or the caller disconnects.
 /// </remarks>
-public partial class GroupGateway
+internal partial class GroupGateway
 {
     private const string NoLoadedDataText =
         "This instance has not loaded the group's data. Use another instance, or stop all of them and run coordctl recover plan.";

@@ -6,7 +6,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Grains;
 
-public partial class GroupGateway
+internal partial class GroupGateway
 {
     private const string NoReplicaText = "No replica on this server could serve the watch in time.";
     private const string LeaderOverdueText = "This instance cannot reach the primary instance, so the watch might miss changes. Resume it on any instance.";

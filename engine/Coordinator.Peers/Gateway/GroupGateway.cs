@@ -18,7 +18,7 @@ namespace Coordinator.Grains;
 /// only describes the group, saves snapshots and raises the level (safety rule 25).
 /// </remarks>
 [RunsOnDedicatedThreads]
-public partial class GroupGateway : IAsyncDisposable
+internal partial class GroupGateway : IAsyncDisposable
 {
     private readonly int _group;
     private readonly TimeSpan _leaderTimeout;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Contracts.Framing;
 using Coordinator.Peers;
@@ -13,8 +12,7 @@ namespace Coordinator.Grains;
 /// Invariant: decoding returns either an envelope that a peer could have sent or a description of the problem.
 /// Untrusted input never causes an exception.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EnvelopeCodec
+internal static class EnvelopeCodec
 {
     private static readonly MessageParser<PeerEnvelope> Parser = PeerEnvelope.Parser.WithDiscardUnknownFields(true);
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
@@ -22,8 +21,7 @@ namespace Coordinator.Grains;
 /// <see cref="PeerThreads"/>, where the continuations of requests never run. Only a peer that has other peers also runs
 /// turns on the thread pool.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PeerLoop : IAsyncDisposable
+internal sealed class PeerLoop : IAsyncDisposable
 {
     /// <summary>The stop reason of a peer that stopped because its silo is stopping.</summary>
     internal const string OrderlyStop = "The instance is stopping.";

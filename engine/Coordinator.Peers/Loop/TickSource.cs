@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using Coordinator.Peers;
 
@@ -9,8 +8,7 @@ namespace Coordinator.Grains;
 /// Invariants: the timer runs only while a loop is subscribed, so a process whose groups are all idle does no work.
 /// Ticks never overlap.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class TickSource
+internal sealed class TickSource
 {
     private static readonly ConditionalWeakTable<TimeProvider, Dictionary<TimeSpan, TickSource>> Sources = [];
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Peers.Recovery;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
@@ -21,8 +20,7 @@ namespace Coordinator.Grains.Recovery;
 /// <para>Comparing only the last term and index is not enough. A log with a later last term can lack an entry that
 /// another survivor knows to be committed (Raft figure 8).</para>
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record RecoveryPlan
+internal sealed record RecoveryPlan
 {
     public required Guid ClusterId { get; init; }
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
 using Coordinator.Raft;
@@ -11,8 +10,7 @@ namespace Coordinator.Grains.Recovery;
 /// commit index, unless the log is corrupt.
 /// </summary>
 /// <param name="Source">The display name of the database that the data was read from.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Survivor(string Source, Guid ClusterId, LoadedPeer Stored)
+internal sealed record Survivor(string Source, Guid ClusterId, LoadedPeer Stored)
 {
     public PeerKey Key => Stored.Key;
 
@@ -63,12 +61,10 @@ public sealed record Survivor(string Source, Guid ClusterId, LoadedPeer Stored)
 /// A peer with corrupt stored data. If part of its data is usable, the peer is also listed as a survivor.
 /// </summary>
 /// <param name="Why">The corrupt row and what is wrong with it.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record DamagedPeer(string Source, PeerKey Key, string Why);
+internal sealed record DamagedPeer(string Source, PeerKey Key, string Why);
 
 /// <summary>The intact and corrupt peers found in one database.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SurvivingDatabase(
+internal sealed record SurvivingDatabase(
     string Source, Guid ClusterId, IReadOnlyList<Survivor> Survivors, IReadOnlyList<DamagedPeer> Damaged)
 {
     /// <summary>The number of groups in the database's cluster.</summary>
@@ -116,4 +112,4 @@ public sealed record SurvivingDatabase(
 }
 
 /// <summary>The exception that is thrown when a group cannot be recovered from the given databases.</summary>
-public sealed class RecoveryException(string message) : Exception(message);
+internal sealed class RecoveryException(string message) : Exception(message);

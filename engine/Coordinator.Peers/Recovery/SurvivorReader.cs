@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Storage;
@@ -11,8 +10,7 @@ namespace Coordinator.Grains.Recovery;
 /// <summary>
 /// Reads and verifies all rows in the database of a stopped silo. Access is read-only, with no activation or migration.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class SurvivorReader
+internal static class SurvivorReader
 {
     /// <summary>How long PostgreSQL may still list the connections of a silo that has just stopped.</summary>
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(2);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Replica;
 
@@ -8,8 +7,7 @@ namespace Coordinator.Grains;
 /// The operations through which a silo communicates with the other silos. None of them blocks the calling thread while
 /// it waits for another silo.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ClusterTransport
+internal sealed record ClusterTransport
 {
     /// <summary>Sends a peer's message to the receiver's silo on a best-effort basis.</summary>
     public required Action<string, Envelope> Send { get; init; }
@@ -31,5 +29,4 @@ public sealed record ClusterTransport
 
 /// <summary>A configured silo of the cluster.</summary>
 /// <param name="Url">The URL at which clients reach the silo.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ClusterMember(string SiloId, string Url);
+internal sealed record ClusterMember(string SiloId, string Url);

@@ -9,7 +9,7 @@ namespace Coordinator.Grains;
 /// <summary>
 /// Handles the events that the connections to other silos raise for this group. The methods never block.
 /// </summary>
-public sealed partial class SiloGroup
+internal sealed partial class SiloGroup
 {
     private static readonly TimeSpan ForeignLogInterval = TimeSpan.FromMinutes(1);
 

@@ -13,7 +13,7 @@ namespace Coordinator.Grains;
 /// Implements <see cref="IPeerHost"/> for the embedded host and for a silo with its own database. In both cases, the
 /// storage location of a peer is identified by a silo ID.
 /// </summary>
-public sealed partial class SiloGroup
+internal sealed partial class SiloGroup
 {
     /// <summary>
     /// The group member that is assigned to this silo but whose storage is lost, or <c>PeerId.None</c> if there is

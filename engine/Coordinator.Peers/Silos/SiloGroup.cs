@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
@@ -18,9 +17,8 @@ namespace Coordinator.Grains;
 /// must also have accepted this process as the owner of its silo ID. That acceptance is not required if the leader's
 /// silo requested the peer's creation (safety rule 27).
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
 [RunsOnDedicatedThreads]
-public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
+internal sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
 {
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(5);
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
@@ -11,8 +10,7 @@ namespace Coordinator.Grains;
 /// Options that control how a silo runs its peers. The embedded host runs all peers of each group. A cluster silo runs
 /// only the peers in its own database.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SiloGroupOptions
+internal sealed record SiloGroupOptions
 {
     public required PeerDatabaseOptions Database { get; init; }
 

@@ -9,7 +9,7 @@ namespace Coordinator.Grains;
 /// <summary>
 /// Dispatches events from the connections to other silos to the affected groups. The event handlers never block.
 /// </summary>
-public sealed partial class SiloGroups
+internal sealed partial class SiloGroups
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 

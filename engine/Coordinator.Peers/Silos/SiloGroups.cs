@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
@@ -14,9 +13,8 @@ namespace Coordinator.Grains;
 /// Invariants: the number of groups is the one that the cluster was bootstrapped with (safety rule 21). Either all
 /// groups were bootstrapped or none was (safety rule 1).
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
 [RunsOnDedicatedThreads]
-public sealed partial class SiloGroups : IAsyncDisposable
+internal sealed partial class SiloGroups : IAsyncDisposable
 {
     /// <summary>
     /// The maximum number of groups that are loaded concurrently. The value keeps the database busy without overloading

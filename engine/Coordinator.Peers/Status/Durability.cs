@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Grains;
@@ -9,8 +8,7 @@ namespace Coordinator.Grains;
 /// silos.
 /// </summary>
 /// <param name="Because">A human-readable explanation of the number.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Durability(int FaultsTolerated, string Because)
+internal sealed record Durability(int FaultsTolerated, string Because)
 {
     /// <summary>
     /// Computes how many PostgreSQL servers a group can lose. During a membership change, both the old and the new

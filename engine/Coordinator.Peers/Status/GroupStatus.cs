@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Peers;
 using Coordinator.Replica;
@@ -7,7 +6,7 @@ namespace Coordinator.Grains;
 
 /// <summary>The status of a group as seen by one silo.</summary>
 /// <param name="LeaderId">The leader's peer ID, or 0 if no leader is known.</param>
-public sealed record GroupStatus(
+internal sealed record GroupStatus(
     int Group, long LeaderId, long Term, long CommitIndex, long Revision, int Sessions, IReadOnlyList<PeerStatus> Peers)
 {
     /// <summary>The number of servers, machines or databases that can fail now without stopping the service.</summary>
@@ -69,7 +68,7 @@ public sealed record GroupStatus(
 /// <param name="Detail">
 /// The reason why the peer is not running, or the problem of its database.
 /// </param>
-public sealed record PeerStatus(
+internal sealed record PeerStatus(
     long PeerId, string State, long Epoch, long Term, long LastIndex, long CommitIndex, long AppliedIndex,
     long SnapshotIndex, string? Detail)
 {
@@ -92,13 +91,11 @@ public sealed record PeerStatus(
 /// <param name="Level">The current feature level (safety rule 25).</param>
 /// <param name="Possible">The highest feature level to which an operator can upgrade the group now.</param>
 /// <param name="CanGoBack">Whether the previous version can still serve the group.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record UpgradeStatus(int Level, int Possible, bool CanGoBack);
+internal sealed record UpgradeStatus(int Level, int Possible, bool CanGoBack);
 
 /// <summary>The status of one silo.</summary>
 /// <param name="Link">"self", "up" or "down".</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SiloStatus(string SiloId, string Url, string Link)
+internal sealed record SiloStatus(string SiloId, string Url, string Link)
 {
     /// <summary>The address at which other silos reach this silo in an Orleans cluster.</summary>
     public string? Address { get; init; }

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using Coordinator.Peers.Storage;
 using Coordinator.Peers.Threads;
 using Coordinator.Raft;
@@ -12,8 +11,7 @@ namespace Coordinator.Grains.Storage;
 
 /// <summary>A PostgreSQL database that stores peers. This type is thread-safe.</summary>
 /// <remarks>Invariant: a write is reported as committed only if the server confirmed it unambiguously.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PeerDatabase : IAsyncDisposable
+internal sealed class PeerDatabase : IAsyncDisposable
 {
     private readonly DatabaseConnectionPool _connections;
     private readonly ILogger _log;

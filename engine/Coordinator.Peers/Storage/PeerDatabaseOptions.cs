@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Peers.Storage;
 
@@ -7,8 +6,7 @@ namespace Coordinator.Grains.Storage;
 /// <summary>
 /// Options that control how a PostgreSQL database is accessed. They are validated when the database is opened.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PeerDatabaseOptions
+internal sealed record PeerDatabaseOptions
 {
     /// <summary>
     /// The default time that a starting silo waits for a required resource, such as its database, to become available.

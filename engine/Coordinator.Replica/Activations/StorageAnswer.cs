@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica;
@@ -15,8 +14,7 @@ namespace Coordinator.Replica;
 /// The highest write sequence number that the requester has reported to the responding peer.
 /// </param>
 /// <param name="AppliedIndex">The log index at which the voter lists were current.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StorageAnswer(
+internal sealed record StorageAnswer(
     long Epoch, long WriteSeq, long AppliedIndex, IReadOnlyList<PeerId> Voters, IReadOnlyList<PeerId> VotersOutgoing)
 {
     /// <summary>Whether the responding peer's own storage, and therefore this response, might lack writes.</summary>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.Instances;
@@ -11,8 +10,7 @@ namespace Coordinator.Replica.Instances;
 /// The table is not replicated, so instances report again to the next leader's silo. An instance that stops reporting
 /// without a final report might only be paused. It is therefore listed as missing before it is removed.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class InstanceTable
+internal sealed class InstanceTable
 {
     /// <summary>The maximum number of tracked instances. The reports of additional instances are rejected.</summary>
     public const int InstancesMax = 100_000;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica;
@@ -15,8 +14,7 @@ namespace Coordinator.Replica;
 /// The recipient's latest epoch as known to the sender, or 0 if the sender knows no epoch.
 /// </param>
 /// <param name="Report">The sender's supported feature level and latest state hash.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Envelope(
+internal sealed record Envelope(
     int Group,
     PeerId From,
     Guid StorageId,
@@ -74,8 +72,7 @@ public sealed record Envelope(
 /// an entry.
 /// </param>
 /// <param name="CheckHash">The hash of the member's state at that log index.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PeerReport(int SupportedLevel, long CheckIndex, ulong CheckHash)
+internal sealed record PeerReport(int SupportedLevel, long CheckIndex, ulong CheckHash)
 {
     /// <inheritdoc cref="ErasedValuePurger.PurgedIndex"/>
     internal long PurgedIndex { get; init; }

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica;
@@ -7,8 +6,7 @@ namespace Coordinator.Replica;
 /// A pending command. The host derives from this class to attach its completion source. The ticket is completed exactly
 /// once, through <see cref="ReplicaEffects.Completed"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
+internal class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
 {
     public Command Command { get; private set; } = command;
 
@@ -58,8 +56,7 @@ public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
 /// <summary>
 /// The base class for pending requests that may have to wait until a quorum confirms the leader (a ReadIndex round).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class ReadTicket
+internal abstract class ReadTicket
 {
     private protected ReadTicket()
     {
@@ -69,8 +66,7 @@ public abstract class ReadTicket
 }
 
 /// <summary>A pending read. It is completed exactly once.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public class QueryTicket(Query query) : ReadTicket
+internal class QueryTicket(Query query) : ReadTicket
 {
     public Query Query { get; } = query;
 }
@@ -79,8 +75,7 @@ public class QueryTicket(Query query) : ReadTicket
 /// A session keep-alive request that waits to be included in the next batched log entry. The request is completed
 /// exactly once.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public class KeepAliveTicket(long sessionId, Identity? identity = null)
+internal class KeepAliveTicket(long sessionId, Identity? identity = null)
 {
     public KeepAliveTicket(long sessionId) : this(sessionId, identity: null)
     {

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
@@ -9,8 +8,7 @@ namespace Coordinator.Replica;
 /// A pending request for a linearizable snapshot of the group, such as a backup. It is completed exactly once, through
 /// <see cref="ReplicaEffects.Saved"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public class SaveTicket : ReadTicket
+internal class SaveTicket : ReadTicket
 {
     /// <summary>Whether the replica saves its applied state without confirming that it is current.</summary>
     internal bool AllowsStale { get; init; }
@@ -18,12 +16,10 @@ public class SaveTicket : ReadTicket
 
 /// <summary>The result of a <see cref="SaveTicket"/>.</summary>
 /// <param name="State">The saved state, or <see langword="null"/> if the request was rejected.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct SaveOutcome(ErrorCode Error, string Message, SavedState? State);
+internal readonly record struct SaveOutcome(ErrorCode Error, string Message, SavedState? State);
 
 /// <summary>The state of a group at one log index.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SavedState(
+internal sealed record SavedState(
     Guid ClusterId, int Group, long Revision, long LogTimeUs, int FeatureLevel, Snapshot Snapshot)
 {
     /// <summary>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
@@ -10,8 +9,7 @@ namespace Coordinator.Replica;
 /// serialized while it is stored.
 /// </summary>
 /// <param name="Own">The frozen local state, or <see langword="null"/> for a leader's snapshot.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SnapshotSource(Snapshot Snapshot, FrozenState? Own)
+internal sealed record SnapshotSource(Snapshot Snapshot, FrozenState? Own)
 {
     /// <summary>
     /// Returns the snapshot's chunks in order. Each chunk is valid only until the next one is requested.

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -7,8 +6,7 @@ namespace Coordinator.Replica.State;
 /// Collects the side effects of applying log entries. Applying an entry only appends to the lists of effects, so the
 /// caller must clear the lists.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ApplyEffects
+internal sealed class ApplyEffects
 {
     /// <summary>
     /// The acquire requests that were queued by earlier log entries and have now stopped waiting. A wait ends when the
@@ -72,14 +70,11 @@ public sealed class ApplyEffects
 /// <param name="EntryIndex">The log index of the acquire request.</param>
 /// <param name="RequestId">The ID of the acquire request, or 0 if it had none.</param>
 /// <param name="Result">The final result, which is never <see cref="Outcome.Queued"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct WaitEnded(long EntryIndex, long SessionId, long RequestId, CommandResult Result);
+internal readonly record struct WaitEnded(long EntryIndex, long SessionId, long RequestId, CommandResult Result);
 
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct EndedSession(long SessionId, SessionEndReason Reason);
+internal readonly record struct EndedSession(long SessionId, SessionEndReason Reason);
 
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum SessionEndReason
+internal enum SessionEndReason
 {
     /// <summary>The session's deadline passed in log time.</summary>
     Expired,
@@ -95,8 +90,7 @@ public enum SessionEndReason
 /// <param name="EntryIndex">The log index of the acquire request.</param>
 /// <param name="SessionId">The holder's session, or 0 for a lease.</param>
 /// <param name="RequestId">The ID of the acquire request, or 0 if it had none.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct HoldingEnded(
+internal readonly record struct HoldingEnded(
     HoldingKind Kind,
     string Name,
     long EntryIndex,
@@ -105,8 +99,7 @@ public readonly record struct HoldingEnded(
     long Token,
     HoldingEndReason Reason);
 
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum HoldingEndReason
+internal enum HoldingEndReason
 {
     /// <summary>The maximum hold time elapsed in log time.</summary>
     MaxHoldPassed,
@@ -119,12 +112,10 @@ public enum HoldingEndReason
 
 /// <summary>A request for a holder to release its grant.</summary>
 /// <param name="SessionId">The holder's session, or 0 for a lease.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ReleaseRequested(HoldingKind Kind, string Name, long SessionId, long Token, string Reason);
+internal readonly record struct ReleaseRequested(HoldingKind Kind, string Name, long SessionId, long Token, string Reason);
 
 internal readonly record struct JobDueTimeCorrection(string Name, long AheadMs);
 
 /// <summary>The new state of an election.</summary>
 /// <param name="LeaderSessionId">The leader's session, or 0 if there is no leader.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ElectionChanged(string Name, long LeaderSessionId, long Token, string Value);
+internal readonly record struct ElectionChanged(string Name, long LeaderSessionId, long Token, string Value);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -11,5 +10,4 @@ namespace Coordinator.Replica.State;
 /// wait ends, <see cref="WaitEnded.EntryIndex"/> has the same value.
 /// </param>
 /// <param name="Message">A readable message if the result is an error, and otherwise <see langword="null"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ApplyResult(CommandResult Result, long WaitIndex, string? Message = null);
+internal readonly record struct ApplyResult(CommandResult Result, long WaitIndex, string? Message = null);

@@ -7,7 +7,7 @@ namespace Coordinator.Replica.State;
 /// entry is applied. An entry that changes the policy also ends the sessions, waiting requests and grants that the new
 /// policy forbids.
 /// </summary>
-public sealed partial class CoordinationState
+internal sealed partial class CoordinationState
 {
     internal AccessControl Access { get; }
 

@@ -7,7 +7,7 @@ namespace Coordinator.Replica.State;
 /// The part of the replicated state that applies log entries. Each entry first advances log time, then executes its
 /// command, and then grants any freed resources to waiting requests.
 /// </summary>
-public sealed partial class CoordinationState
+internal sealed partial class CoordinationState
 {
     private static readonly CommandResult Nothing = new();
 

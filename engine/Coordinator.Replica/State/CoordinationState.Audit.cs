@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>The part of the replicated state that writes the audit records of applied commands.</summary>
-public sealed partial class CoordinationState
+internal sealed partial class CoordinationState
 {
     internal AuditLog Audit { get; } = new();
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Raft;
 
@@ -9,8 +8,7 @@ namespace Coordinator.Replica.State;
 /// The replicated state of one group. It is a pure function of its initial snapshot and the entries applied since.
 /// Replicas that applied the same entries return the same results and produce the same snapshot bytes.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class CoordinationState
+internal sealed partial class CoordinationState
 {
     /// <summary>
     /// The maximum difference between two silos' clocks that is treated as drift instead of as a clock adjustment.

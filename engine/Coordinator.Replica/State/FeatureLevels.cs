@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -7,8 +6,7 @@ namespace Coordinator.Replica.State;
 /// The feature levels that this version can apply (safety rule 25). A group's level is replicated and determines how
 /// entries are applied, so replicas of different versions never apply an entry differently.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FeatureLevels
+internal static class FeatureLevels
 {
     /// <summary>
     /// The base level, which supports sessions, all kinds of grants, configuration with history, and feature level

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
 /// <summary>Summary statistics of a state, for inspecting a snapshot file.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StateContents
+internal sealed record StateContents
 {
     public required int Keys { get; init; }
 

@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
 namespace Coordinator.Replica.State;
 
 /// <summary>
 /// The limits that affect how entries are applied. They are part of the replicated state and its snapshots, and never
 /// come from a replica's options. Replicas with different limits would produce different states from the same log.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StateSettings
 {
     public static readonly StateSettings Default = new();

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Coordinator.Replica.Storage;
 
 /// <summary>A position in a database's history.</summary>
@@ -11,8 +9,7 @@ namespace Coordinator.Replica.Storage;
 /// <param name="Lsn">
 /// A write-ahead log position that the database has definitely reached. It is at or before the flushed position.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct DatabaseMoment(long System, long Timeline, long Lsn)
+internal readonly record struct DatabaseMoment(long System, long Timeline, long Lsn)
 {
     /// <summary>
     /// Identifies the physical copy of the cluster's database rows, or is 0 if unknown. A logical copy, such as a

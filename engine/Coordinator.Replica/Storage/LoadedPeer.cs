@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using Coordinator.Raft;
 using Coordinator.Replica.State;
 
@@ -21,8 +20,7 @@ namespace Coordinator.Replica.Storage;
 /// The consecutive log entries. They can start at or before the snapshot's index if older entries were retained for
 /// slow followers.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LoadedPeer(
+internal sealed record LoadedPeer(
     PeerKey Key,
     Guid StorageId,
     long Epoch,
@@ -73,5 +71,4 @@ public sealed record LoadedPeer(
     }
 }
 
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StoredSnapshot(SnapshotPointer Pointer, ReadOnlyMemory<byte> Data);
+internal sealed record StoredSnapshot(SnapshotPointer Pointer, ReadOnlyMemory<byte> Data);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica.Storage;
@@ -12,8 +11,7 @@ namespace Coordinator.Replica.Storage;
 /// <c>write_seq = WriteSeq - 1</c>. The term and commit index must not decrease, and the vote must not change within a
 /// term (safety rule 3).
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PeerWrite
+internal sealed record PeerWrite
 {
     public required PeerKey Key { get; init; }
 
@@ -67,8 +65,7 @@ public sealed record PeerWrite
 /// <param name="Id">A sequence number within the activation.</param>
 /// <param name="Chunks">The number of chunks.</param>
 /// <param name="Bytes">The length of the data.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SnapshotPointer(long Epoch, long Id, long Index, Term Term, int Chunks, long Bytes)
+internal sealed record SnapshotPointer(long Epoch, long Id, long Index, Term Term, int Chunks, long Bytes)
 {
     /// <summary>The size of every chunk except the last, before compression (safety rule 8).</summary>
     public const int ChunkBytes = 1024 * 1024;

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
@@ -11,8 +9,7 @@ namespace Coordinator.Replica.Storage;
 /// The sequence number of the last write that stored a term, vote, entries or snapshot. A write does not count if it
 /// stores only the commit index or other peers' positions, because losing such a write is harmless.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct StorageMark(Guid StorageId, long Epoch, long WriteSeq)
+internal readonly record struct StorageMark(Guid StorageId, long Epoch, long WriteSeq)
 {
     /// <summary>
     /// Returns whether this storage position is at or after the position <paramref name="then"/>, in both epoch and

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
@@ -10,8 +8,7 @@ namespace Coordinator.Replica.Storage;
 /// <remarks>An activation is recorded in the marker before the activation sends any vote or acknowledgment.</remarks>
 /// <param name="Moment">The database position when that activation started.</param>
 /// <param name="Verdict">A description of a detected rollback, or <see langword="null"/> if none was detected.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, string? Verdict = null)
+internal sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, string? Verdict = null)
 {
     /// <summary>The phrase that refers to the durability marker in messages about a rollback.</summary>
     public const string Title = "the durability marker";
@@ -28,8 +25,7 @@ public sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, str
 /// <param name="File">
 /// The durability marker as it was read before the activation, or <see langword="null"/> if there is none.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StorageEvidence(StorageWitness? File)
+internal sealed record StorageEvidence(StorageWitness? File)
 {
     /// <summary>
     /// Whether an operator has declared the database trustworthy, in which case the rollback check is skipped.

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
 /// The outcome of a <see cref="PeerWrite"/>. After any outcome except <see cref="Committed"/>, the peer must reactivate
 /// before it uses its storage again (safety rule 4).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum WriteOutcome
+internal enum WriteOutcome
 {
     /// <summary>The database server confirmed that the write is durable.</summary>
     Committed,

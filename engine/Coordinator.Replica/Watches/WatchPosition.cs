@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica;
@@ -7,8 +6,7 @@ namespace Coordinator.Replica;
 /// Tracks a watcher's position, in the form of the request for its next batch of events. All events before that
 /// position were in the batches that were passed to <see cref="Advance"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WatchPosition(Watch watch)
+internal sealed class WatchPosition(Watch watch)
 {
     private Watch _next = watch.Clone();
 

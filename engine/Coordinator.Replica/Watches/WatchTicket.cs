@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
 
@@ -8,8 +7,7 @@ namespace Coordinator.Replica;
 /// A pending request for the next batch of events of a watch. It is completed once through
 /// <see cref="ReplicaEffects.WatchesAnswered"/>, unless its caller stops waiting first.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public class WatchTicket(Watch watch) : ReadTicket
+internal class WatchTicket(Watch watch) : ReadTicket
 {
     /// <summary>The watch request, which must not be modified while the ticket is open.</summary>
     public Watch Watch { get; } = watch;

@@ -4,7 +4,7 @@ using Coordinator.Configuration.Provider;
 namespace Coordinator.Configuration;
 
 /// <summary>Provides extension methods that roll settings back to an earlier revision.</summary>
-public static class SettingsRollBackExtensions
+internal static class SettingsRollBackExtensions
 {
     /// <summary>
     /// Rolls back the settings under a prefix, so that applications see the same settings as at an earlier revision.

@@ -5,7 +5,7 @@ namespace Coordinator.Configuration;
 /// <param name="Names">The names of the first few instances, such as "web-3/812".</param>
 /// <param name="Prefix">The prefix of the settings that the instances use.</param>
 /// <param name="Revision">The last revision that the instances have applied.</param>
-public sealed record SettingsInstances(int Count, IReadOnlyList<string> Names, string Prefix, long Revision)
+internal sealed record SettingsInstances(int Count, IReadOnlyList<string> Names, string Prefix, long Revision)
 {
     /// <summary>Gets the labels of the instances, which rollouts can target.</summary>
     public IReadOnlyList<string> Labels { get; init; } = [];

@@ -124,7 +124,7 @@ public static class SettingsReleaseExtensions
     /// <param name="prefix">The key prefix of the settings.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>One item for each set of instances that report the same state.</returns>
-    public static async Task<IReadOnlyList<SettingsInstances>> FindInstancesAsync(
+    internal static async Task<IReadOnlyList<SettingsInstances>> FindInstancesAsync(
         this CoordinatorConfiguration configuration, string prefix, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(configuration);

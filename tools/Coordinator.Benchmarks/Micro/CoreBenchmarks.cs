@@ -54,11 +54,11 @@ public class CoreBenchmarks
     public byte[] Encode() => _command.ToByteArray();
 
     [Benchmark]
-    public Command Decode() => Command.Parser.ParseFrom(_encoded);
+    public object Decode() => Command.Parser.ParseFrom(_encoded);
 
     /// <summary>Measures applying one configuration change to the replicated state.</summary>
     [Benchmark]
-    public CommandResult Apply()
+    public object Apply()
     {
         _effects.Clear();
         long index = _state.AppliedIndex + 1;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Data.Common;
 using Coordinator.Peers.Storage;
 using Npgsql;
@@ -7,8 +6,7 @@ namespace Coordinator.Grains.Storage;
 
 /// <summary>Parses a PostgreSQL connection string in Npgsql, URI or libpq keyword/value format.</summary>
 /// <remarks>Invariant: error messages never include unrecognized input, because it can contain a password.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class ConnectionStringReader
+internal static class ConnectionStringReader
 {
     private const string QuoteHint = "Quote any value that contains ; = or spaces, for example Password='…'.";
 

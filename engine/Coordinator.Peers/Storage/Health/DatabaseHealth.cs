@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Coordinator.Grains.Storage;
 
 /// <summary>The result of the last health check of a database (safety rule 7).</summary>
@@ -13,8 +11,7 @@ namespace Coordinator.Grains.Storage;
 /// none is open.
 /// </param>
 /// <param name="SnapshotAlarm">Whether the oldest snapshot exceeds the configured age.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record DatabaseHealth(
+internal sealed record DatabaseHealth(
     DateTimeOffset CheckedAt,
     bool Available,
     IReadOnlyList<string> Refusals,

@@ -4,7 +4,7 @@ namespace Coordinator.Grains.Storage;
 /// The exception that is thrown when a database must not be used in its current state. The message gives the reason and
 /// the remedy.
 /// </summary>
-public class DatabaseRefusedException : Exception
+internal class DatabaseRefusedException : Exception
 {
     public DatabaseRefusedException(string message)
         : base(message)
@@ -23,7 +23,7 @@ public class DatabaseRefusedException : Exception
 }
 
 /// <summary>The exception that is thrown when the schema was written by a newer version of Coordinator.</summary>
-public sealed class SchemaTooNewException(int stored, int known)
+internal sealed class SchemaTooNewException(int stored, int known)
     : DatabaseRefusedException(
         $"The database schema has version {stored}, but this build supports only versions up to {known}. "
         + $"Run a newer version of Coordinator, or use another database.");
@@ -32,6 +32,6 @@ public sealed class SchemaTooNewException(int stored, int known)
 /// The exception that is thrown when a bootstrap finds that the database already contains a cluster or peers (safety
 /// rule 1). The database is unchanged.
 /// </summary>
-public sealed class AlreadyBootstrappedException(string found)
+internal sealed class AlreadyBootstrappedException(string found)
     : DatabaseRefusedException(
         $"The database already contains {found}. A cluster can be bootstrapped only once, in empty databases.");

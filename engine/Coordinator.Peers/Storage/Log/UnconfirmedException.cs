@@ -4,5 +4,5 @@ namespace Coordinator.Grains.Storage;
 /// The exception that is thrown when PostgreSQL reports success but warns that it stopped waiting for a synchronous
 /// standby. The write may not be durable (safety rule 7).
 /// </summary>
-public sealed class UnconfirmedException(string warning)
+internal sealed class UnconfirmedException(string warning)
     : Exception($"The outcome of the command is unknown because PostgreSQL returned a warning: {warning}");

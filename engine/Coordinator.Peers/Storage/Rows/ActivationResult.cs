@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
@@ -7,8 +6,7 @@ namespace Coordinator.Grains.Storage;
 /// The result of an attempt to take ownership of a peer's storage, either initially or again after a failed write
 /// (safety rules 2 and 4).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract record ActivationResult
+internal abstract record ActivationResult
 {
     private ActivationResult()
     {

@@ -4,7 +4,7 @@ namespace Coordinator.Grains.Storage;
 /// The exception that is thrown when a row has a wrong checksum, is missing from a sequence, or contradicts another
 /// row.
 /// </summary>
-public sealed class CorruptRowException(string row)
+internal sealed class CorruptRowException(string row)
     : DatabaseRefusedException($"Stored data is corrupt: {row}. Restore it from a backup or replace the peer.")
 {
     /// <summary>The table, key and index of the row, and what is wrong with it.</summary>

@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using Coordinator.Peers.Storage;
 using Npgsql;
 
 namespace Coordinator.Grains.Storage;
 
 /// <summary>Inspects a database before anything is created in it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class DatabaseContents
+internal static class DatabaseContents
 {
     /// <summary>Returns whether the database contains a Coordinator schema.</summary>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
 /// <summary>The epochs of peers in a database, read from the primary with one SELECT (safety rule 6).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EpochReading(IReadOnlyDictionary<PeerKey, long> Epochs)
+internal sealed record EpochReading(IReadOnlyDictionary<PeerKey, long> Epochs)
 {
     /// <summary>The start time of the PostgreSQL process that returned the epochs.</summary>
     internal long ServerStart { get; init; }

@@ -5,7 +5,7 @@ namespace Coordinator.Grains.Storage;
 /// <summary>
 /// The exception that is thrown when a peer to be added already has a row (safety rule 1). The database is unchanged.
 /// </summary>
-public sealed class PeerExistsException(PeerKey key, Guid? storageId)
+internal sealed class PeerExistsException(PeerKey key, Guid? storageId)
     : Exception($"Peer {key} already exists in the database. A peer can be added only once, with a new ID.")
 {
     /// <summary>

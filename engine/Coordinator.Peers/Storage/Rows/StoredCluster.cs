@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 using Coordinator.Replica.Storage;
 
@@ -8,19 +7,16 @@ namespace Coordinator.Grains.Storage;
 /// <param name="Peers">
 /// The peers in this database, sorted by key. The cluster can have more peers in other databases.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StoredCluster(Guid ClusterId, int Groups, IReadOnlyList<StoredPeer> Peers);
+internal sealed record StoredCluster(Guid ClusterId, int Groups, IReadOnlyList<StoredPeer> Peers);
 
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StoredPeer(PeerKey Key, Guid StorageId);
+internal sealed record StoredPeer(PeerKey Key, Guid StorageId);
 
 /// <summary>The initial state of a peer.</summary>
 /// <param name="StorageId">A random ID that the replicated membership lists with the peer ID.</param>
 /// <param name="HardState">
 /// The Raft term, vote and commit index. The commit index equals the snapshot index, because the log is empty.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record NewPeer(
+internal sealed record NewPeer(
     PeerKey Key,
     Guid StorageId,
     HardState HardState,
@@ -36,5 +32,4 @@ public sealed record NewPeer(
 /// <param name="Bootstrap">
 /// The cluster's bootstrap record, or <see langword="null"/> if the silo has not joined a cluster.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StoredSilo(string SiloId, Guid StorageId, byte[]? Bootstrap);
+internal sealed record StoredSilo(string SiloId, Guid StorageId, byte[]? Bootstrap);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
@@ -8,8 +7,7 @@ namespace Coordinator.Replica.State;
 /// <param name="LongestUs">
 /// The duration of the longest wait. Elections are excluded, because a candidate can wait indefinitely.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct LongWaits(int Deadlocked, long LongestUs)
+internal readonly record struct LongWaits(int Deadlocked, long LongestUs)
 {
     /// <summary>
     /// How long a request must have waited before it can count as deadlocked. A more recent wait cycle often resolves

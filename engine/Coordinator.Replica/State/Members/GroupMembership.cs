@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
@@ -7,15 +6,13 @@ namespace Coordinator.Replica.State;
 /// Identifies a member of a group by its peer ID, the ID of the storage that holds its votes and log (safety rule 1),
 /// and the silo that is configured to host it.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct PeerRecord(PeerId Id, Guid StorageId, string Silo);
+internal readonly record struct PeerRecord(PeerId Id, Guid StorageId, string Silo);
 
 /// <summary>
 /// A group's replicated membership. A peer ID is never reused, so <see cref="NextPeerId"/> is greater than every ID
 /// that the group has ever had (safety rule 1).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record GroupMembership
+internal sealed record GroupMembership
 {
     public required Guid ClusterId { get; init; }
 

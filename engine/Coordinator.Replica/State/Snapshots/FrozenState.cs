@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
@@ -12,8 +11,7 @@ namespace Coordinator.Replica.State;
 /// Sessions and grants are serialized when the view is created. Request results and the configuration can be large, so
 /// they are shared with the live state through copy-on-write and are serialized later.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class FrozenState
+internal sealed class FrozenState
 {
     private const int PieceBytes = 256 * 1024;
 

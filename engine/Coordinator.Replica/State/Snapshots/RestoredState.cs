@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
@@ -9,8 +8,7 @@ namespace Coordinator.Replica.State;
 /// resume. The new group grants nothing during a grace period. That period gives the lock holders of the old group
 /// time to detect that they have lost their locks.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class RestoredState
+internal static class RestoredState
 {
     /// <summary>The highest allowed start index. It leaves room for more entries than a group will ever have.</summary>
     public const long StartMax = long.MaxValue / 2;

@@ -12,7 +12,7 @@ namespace Coordinator.Silo.Http;
 /// <summary>
 /// Provides extension methods that add the Coordinator HTTP interface to an ASP.NET Core application.
 /// </summary>
-public static class CoordinatorHttp
+internal static class CoordinatorHttp
 {
     /// <summary>
     /// Registers the services and options of the HTTP and WebSocket interfaces, and sets Kestrel's connection limits to

@@ -13,7 +13,7 @@ namespace Coordinator.Silo.Wire;
 /// Provides extension methods that add the WebSocket endpoint at /v1/connect to an ASP.NET Core application. The .NET
 /// client connects to this endpoint.
 /// </summary>
-public static class CoordinatorWire
+internal static class CoordinatorWire
 {
     /// <summary>Adds the WebSocket interface that the .NET client uses.</summary>
     /// <remarks>

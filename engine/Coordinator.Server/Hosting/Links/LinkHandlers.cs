@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 using Coordinator.Replica;
 
@@ -10,8 +9,7 @@ namespace Coordinator.Silo.Links;
 /// <see cref="LinkUp"/> and ending with <see cref="LinkLost"/>. A callback must not block, because blocking stalls the
 /// link.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LinkHandlers
+internal sealed record LinkHandlers
 {
     /// <summary>
     /// Gets the callback that receives each complete Raft message or snapshot. Its first argument is the id of the

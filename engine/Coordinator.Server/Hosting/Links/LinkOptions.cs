@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
@@ -7,8 +6,7 @@ namespace Coordinator.Silo.Links;
 /// <summary>
 /// Options for a silo's links to other silos. They limit the size of every queue and of all incoming data.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LinkOptions
+internal sealed record LinkOptions
 {
     /// <summary>The minimum length of a cluster secret, in bytes. A shorter secret could be guessed.</summary>
     public const int SecretBytesMin = 16;

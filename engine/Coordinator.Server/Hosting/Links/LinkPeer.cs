@@ -1,9 +1,6 @@
-using System.ComponentModel;
-
 namespace Coordinator.Silo.Links;
 
 /// <summary>Another silo of the cluster, as configured on this silo.</summary>
 /// <param name="SiloId">The other silo's id.</param>
 /// <param name="Address">The ws or wss address of its link listener.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LinkPeer(string SiloId, Uri Address);
+internal sealed record LinkPeer(string SiloId, Uri Address);

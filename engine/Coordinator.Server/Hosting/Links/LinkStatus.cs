@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Coordinator.Silo.Links;
 
 /// <summary>The state of one link and its traffic since this process started.</summary>
@@ -13,8 +11,7 @@ namespace Coordinator.Silo.Links;
 /// <param name="PeerMessagesDropped">
 /// The number of peer messages dropped because the queue was full or the link was down.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LinkStatus(
+internal sealed record LinkStatus(
     bool IsUp, long MessagesSent, long BytesSent, long MessagesReceived, long BytesReceived, long PeerMessagesDropped)
 {
     /// <summary>

@@ -13,7 +13,7 @@ using Orleans.Serialization;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>Provides extension methods that add Coordinator to an Orleans silo.</summary>
-public static class CoordinatorSiloBuilderExtensions
+internal static class CoordinatorSiloBuilderExtensions
 {
     /// <summary>
     /// Runs Coordinator peers in this silo and serves grains and Orleans clients through grain calls.

@@ -7,8 +7,7 @@ namespace Coordinator.Grains.Storage;
 /// Flushes the entries of a directory to disk. Without this, a power failure can undo a rename. On Windows, flushing
 /// the file is sufficient.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FolderFlush
+internal static class FolderFlush
 {
     private const int ReadOnly = 0;
 

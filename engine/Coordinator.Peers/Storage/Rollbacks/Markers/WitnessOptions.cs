@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
 /// <summary>Options that control how a silo detects that its database was rolled back (safety rule 4).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record WitnessOptions
+internal sealed record WitnessOptions
 {
     /// <summary>
     /// The directory for the durability marker files, one per peer, or <see langword="null"/> to keep no files. It must

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using Coordinator.Contracts;
 
 namespace Coordinator.Silo.Links;
 
 /// <summary>A client request that another silo has forwarded to this silo and that is being processed.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ForwardedCall
+internal sealed class ForwardedCall
 {
     private readonly Action<ForwardedAnswer> _reply;
 
