@@ -19,11 +19,16 @@ public sealed class FixtureCoverageTests(PostgresServer server) : IClassFixture<
     };
 
     [Fact]
-    public void Every_released_feature_level_has_fixtures()
+    public void Every_released_feature_level_has_a_fixture_with_each_possible_schema()
     {
         int[] levels = [3, .. Enumerable.Range(9, FeatureLevels.KnownBefore - 8)];
+        (int Version, int FromLevel)[] schemas = [(6, 3), (7, 10), (8, 12)];
+        IEnumerable<(int, int)> possible = from level in levels from schema in schemas where level >= schema.FromLevel select (level, schema.Version);
 
-        Assert.Equal(levels, StoredFixture.Names.Select(name => StoredFixture.Read(name).Level).Distinct().Order());
+        IEnumerable<(int, int)> stored = StoredFixture.Names.Select(StoredFixture.Read)
+            .SelectMany(fixture => fixture.Databases.Values, (fixture, database) => (fixture.Level, database.Schema));
+
+        Assert.Empty(possible.Except(stored));
     }
 
     [Fact]

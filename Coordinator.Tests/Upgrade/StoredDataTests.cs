@@ -81,15 +81,16 @@ public abstract class StoredDataTests(ITestOutputHelper output)
         public Task Server_starts_on_the_data_directory_of_a_release(string fixture) => StartAsync(fixture);
 
         [Fact]
-        public Task Embedded_host_starts_on_the_data_directory_of_the_first_release() => StartAsync("server-03", "--Coordinator:Host", "Embedded");
+        public Task Embedded_host_starts_on_the_data_directory_of_the_first_release() => StartAsync("server-03", usesEmbeddedHost: true);
 
-        private async Task StartAsync(string fixture, params string[] args)
+        private async Task StartAsync(string fixture, bool usesEmbeddedHost = false)
         {
             await using FixtureCluster cluster = CreateCluster(fixture);
+            cluster.UsesEmbeddedHost = usesEmbeddedHost;
             await cluster.LoadAsync();
             await cluster.Databases["a"].StopAsync();
 
-            SiloProcess server = cluster.StartProcess("a", program: null, args);
+            SiloProcess server = cluster.StartProcess("a");
             await server.ReadyAsync();
 
             await FixtureAssert.HasAllDataAsync(cluster.Fixture, cluster.Urls[0]);

@@ -31,6 +31,8 @@ internal sealed class FixtureCluster(string name, ITestOutputHelper output) : IA
 
     public StoredFixture Fixture { get; } = StoredFixture.Read(name);
 
+    public bool UsesEmbeddedHost { get; set; }
+
     public Dictionary<string, FixtureDatabase> Databases { get; } = [];
 
     public IEnumerable<FixtureDatabase> PeerDatabases => Databases.Where(database => database.Key != FourthDatabase).Select(database => database.Value);
@@ -81,10 +83,10 @@ internal sealed class FixtureCluster(string name, ITestOutputHelper output) : IA
     }
 
     /// <param name="program">The folder of a release, or null for this build.</param>
-    public SiloProcess StartProcess(string server, string? program = null, params string[] args)
+    public SiloProcess StartProcess(string server, string? program = null)
     {
         SiloStartOptions start = new() { ProgramFolder = program, SharesPostgres = true };
-        _processes.Add(SiloProcess.Start(Home(server), start, [.. ArgumentsOf(server), .. args]));
+        _processes.Add(SiloProcess.Start(Home(server), start, ArgumentsOf(server)));
         return _processes[^1];
     }
 
@@ -165,6 +167,8 @@ internal sealed class FixtureCluster(string name, ITestOutputHelper output) : IA
         };
         if (Fixture.Deployment == "cluster-host")
             AddClusterHostOptions(options, server);
+        else if (UsesEmbeddedHost)
+            options["Coordinator:Host"] = "Embedded";
         else
             AddOrleansOptions(options, server);
         return [.. options.SelectMany(option => new[] { $"--{option.Key}", option.Value })];
