@@ -5,7 +5,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Upgrade.Fixtures;
 
-/// <summary>Compares a running cluster with the responses that a release recorded. Later versions can add fields.</summary>
+/// <summary>Compares a cluster with the responses that a release recorded. Later versions can add fields.</summary>
 internal static class FixtureAssert
 {
     private const string ContendedLock = "/v1/locks/orders/1s/contended";
@@ -26,7 +26,7 @@ internal static class FixtureAssert
         await MatchAsync(fixture.Responses, url);
     }
 
-    /// <summary>Asserts that the level is the minimum, unless the release had a higher one, and allows a downgrade.</summary>
+    /// <summary>Asserts that the level was raised only to the minimum, so that a downgrade is possible.</summary>
     public static async Task IsUnconfirmedAsync(StoredFixture fixture, string url)
     {
         FixtureApi api = new(url);
@@ -49,7 +49,7 @@ internal static class FixtureAssert
         await MatchAsync(kept, url);
     }
 
-    /// <summary>Releases the stored holder's lock, and asserts that the stored waiter gets it with a higher token.</summary>
+    /// <summary>Releases a stored lock, and asserts that its stored waiter gets it with a higher token.</summary>
     /// <returns>The new token.</returns>
     public static async Task<long> PassesLockToWaiterAsync(string url)
     {

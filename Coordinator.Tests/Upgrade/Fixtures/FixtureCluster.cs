@@ -57,7 +57,7 @@ internal sealed class FixtureCluster(string name, ITestOutputHelper output) : IA
         await Task.WhenAll(Databases.Select(database => database.Value.LoadAsync(Fixture.Databases[database.Key], Fixture.ReadDump(database.Key))));
     }
 
-    /// <summary>Starts all servers or the application in the test process, and waits until they serve requests.</summary>
+    /// <summary>Starts the servers or the application in the test process, and waits until they are ready.</summary>
     public async Task StartAsync()
     {
         if (Fixture.IsApplication)
