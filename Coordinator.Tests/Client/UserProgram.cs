@@ -36,6 +36,9 @@ internal static class UserProgram
             case Testing.UnobservedClusterProgram.Name:
                 Testing.UnobservedClusterProgram.RunAsync(address).GetAwaiter().GetResult();
                 return 0;
+            case Fences.UnfencedWriteTests.ProgramName:
+                Fences.UnfencedWriteTests.RunProgram(address);
+                return 0;
             case StarvedPeerProgram.Name:
                 StarvedPeerProgram.Run(address);
                 return 0;

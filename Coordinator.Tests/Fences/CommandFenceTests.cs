@@ -23,7 +23,7 @@ public sealed class CommandFenceTests(PostgresServer server) : FenceTest(server)
     private static readonly HeldLock Next = new(34, Name);
 
     /// <summary>Each write changes or deletes the only order.</summary>
-    private static readonly Func<Shop, Task>[] Writes =
+    internal static readonly Func<Shop, Task>[] Writes =
     [
         shop => shop.Orders.ExecuteUpdateAsync(set => set.SetProperty(order => order.State, "shipped")),
         shop => Task.FromResult(shop.Orders.ExecuteUpdate(set => set.SetProperty(order => order.State, "shipped"))),

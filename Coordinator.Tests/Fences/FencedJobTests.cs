@@ -97,6 +97,29 @@ public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
+    public async Task A_job_cannot_write_through_a_context_whose_own_options_lack_UseFences()
+    {
+        await using TestCluster cluster = new();
+        await using JobInstance one = await JobInstance.StartAsync(cluster, "one", services => services
+            .AddDbContext<Shop>(options => options.UseNpgsql(Source).UseFences())
+            .AddScheduledJob("shop/nightly", "@manual", DeleteAsync, job => job.FenceWrites<Shop>()));
+
+        await one.Client.Jobs.RunNowAsync("shop/nightly");
+        await TestWaits.UntilAsync(async () => (await one.Client.Jobs.GetAsync("shop/nightly"))!.Runs.Count > 0, "the run has ended");
+
+        Assert.Contains("Call UseFences", (await one.Client.Jobs.GetAsync("shop/nightly"))!.Runs[0].Message, StringComparison.Ordinal);
+        Assert.Equal("other type", await StateAsync());
+
+        async Task DeleteAsync()
+        {
+            await using DbContext other = new(new DbContextOptionsBuilder().UseNpgsql(ConnectionString).Options);
+            await other.Database.ExecuteSqlRawAsync("UPDATE orders SET state = 'other type'");
+            await using Shop own = new(new DbContextOptionsBuilder<Shop>().UseNpgsql(ConnectionString).Options);
+            await own.Orders.ExecuteDeleteAsync();
+        }
+    }
+
+    [Fact]
     public async Task A_host_fails_to_start_if_FenceWrites_names_a_context_without_UseFences()
     {
         await using TestCluster cluster = new();

@@ -73,7 +73,7 @@ public sealed class InMemoryFenceTests : JobTest
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(false, false)]
-    public async Task A_job_that_selects_its_tenant_after_it_has_started_needs_fences_unless_a_default_tenant_has_them(bool hasDefault, bool hasFences)
+    public async Task A_job_that_selects_its_tenant_after_it_has_started_needs_fences(bool hasDefault, bool hasFences)
     {
         await using Shop fallback = await CreateAsync(), tenant = await CreateAsync();
         JobInstance one = await StartWithAsync("one", services => services
@@ -95,30 +95,8 @@ public sealed class InMemoryFenceTests : JobTest
             .AddScheduledJob<Delegating>(Name, FenceEveryMinute));
         await RunAllJobsAsync(one);
 
-        bool writes = hasFences || hasDefault;
-        Assert.Equal((0, writes ? 1 : 0), (await fallback.Orders.CountAsync(), await tenant.Orders.CountAsync()));
-        Assert.Equal(!writes, (await DescribeAsync()).Runs[0].Message.Contains("Call UseFences", StringComparison.Ordinal));
-        Assert.Equal(writes && !hasFences, one.Log.Lines.Any(line => line.Id == 4244));
-    }
-
-    [Fact]
-    public async Task A_context_with_its_own_options_and_no_fences_writes_with_one_warning()
-    {
-        await using Shop shop = await CreateAsync();
-        string? database = shop.Database.GetConnectionString();
-        JobInstance one = await StartWithAsync("one", services => services
-            .AddDbContext<Shop>(options => options.UseSqlite(database).UseInMemoryFences(_fences))
-            .AddSingleton<Func<Task>>(async () =>
-            {
-                await using Shop own = new(new DbContextOptionsBuilder<Shop>().UseSqlite(database).Options);
-                await own.Database.ExecuteSqlRawAsync("INSERT INTO orders VALUES (1, 'new')");
-                await own.Orders.ExecuteUpdateAsync(set => set.SetProperty(order => order.State, "updated"));
-            })
-            .AddScheduledJob<Delegating>(Name, FenceEveryMinute));
-        await RunAllJobsAsync(one);
-
-        Assert.Equal("updated", (await shop.Orders.SingleAsync()).State);
-        Assert.Single(one.Log.Lines, line => line.Id == 4244);
+        Assert.Equal((0, hasFences ? 1 : 0), (await fallback.Orders.CountAsync(), await tenant.Orders.CountAsync()));
+        Assert.Equal(!hasFences, (await DescribeAsync()).Runs[0].Message.Contains("Call UseFences", StringComparison.Ordinal));
     }
 
     private static void FenceEveryMinute(ScheduledJobOptions job)

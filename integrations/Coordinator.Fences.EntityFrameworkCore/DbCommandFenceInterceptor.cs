@@ -97,30 +97,6 @@ internal sealed class DbCommandFenceInterceptor : DbCommandInterceptor
     private static HoldingHandle[] HandlesOf(DbContext? context, CommandSource source) =>
         context is null || source is CommandSource.SaveChanges or CommandSource.Migrations ? [] : FenceScope.HandlesFor(context);
 
-    /// <summary>Looks up the functions and procedures that a command calls.</summary>
-    /// <returns>
-    /// Whether any of them is declared as able to write, and whether a procedure ends its transaction, possibly through
-    /// another procedure. A procedure without source code, such as TimescaleDB's, is assumed to do so.
-    /// </returns>
-    private static async Task<(bool Writes, bool EndsTransaction)> InspectAsync(FenceSqlExecutor commands, IReadOnlyCollection<string> routines)
-    {
-        const string Inspect = """
-            WITH RECURSIVE called AS (
-                SELECT oid FROM pg_proc
-                WHERE proname = ANY ($1::name[]) AND provolatile = 'v'
-                    AND (pronamespace <> 'pg_catalog'::regnamespace OR proname ~ '^(setval$|pg_notify$|lo_)')
-                UNION
-                SELECT callee.oid
-                FROM called JOIN pg_proc AS caller USING (oid), regexp_matches(caller.prosrc, $3, 'gi') AS found, pg_proc AS callee
-                WHERE caller.prokind = 'p' AND callee.prokind = 'p' AND callee.proname IN (found[1]::name, lower(found[1])::name))
-            SELECT count(*) > 0, count(*) FILTER (WHERE prokind = 'p' AND (prosrc ~* $2 OR probin IS NOT NULL)) > 0
-            FROM called JOIN pg_proc USING (oid)
-            """;
-        return routines.Count == 0 ? default : (await commands.QueryAsync(
-            FenceSqlExecutor.Sql(Inspect, routines.ToArray(), SqlCommandTraits.EndsTransactionPattern, SqlCommandTraits.CallPattern),
-            row => (row.GetBoolean(0), row.GetBoolean(1))).ConfigureAwait(false))[0];
-    }
-
     private T Fence<T>(DbCommand command, CommandEventData eventData, T result)
     {
         if (_createdUnder.TryGetValue(command, out _))
@@ -146,10 +122,7 @@ internal sealed class DbCommandFenceInterceptor : DbCommandInterceptor
         if (!effects.Writes && context.Database.GetDbConnection() is not NpgsqlConnection)
             return result;
         FenceSqlExecutor commands = new(FenceExtensions.ConnectionOf(context.Database), command.CommandTimeout, eventData.IsAsync, cancellationToken);
-        // PostgreSQL rejects a change of the isolation level after a transaction's first query.
-        (bool callsWriter, bool endsTransaction) = effects.IsolationLevel is null
-            ? await InspectAsync(commands, effects.Routines).ConfigureAwait(false)
-            : (effects.Routines.Count > 0, false);
+        (bool callsWriter, bool endsTransaction) = await SqlRoutineInspector.InspectAsync(commands, effects).ConfigureAwait(false);
         if (!effects.Writes && !callsWriter)
             return result;
 

@@ -24,6 +24,7 @@ public static class FenceExtensions
     public static DbContextOptionsBuilder UseFences(this DbContextOptionsBuilder options)
     {
         ArgumentNullException.ThrowIfNull(options);
+        UnfencedWriteGuard.Start();
         return options.Options.FindExtension<CoreOptionsExtension>()?.Interceptors?.Contains(SaveChangesFenceInterceptor.Instance) == true
             ? options
             : options.AddInterceptors(SaveChangesFenceInterceptor.Instance, DbCommandFenceInterceptor.Instance);
@@ -41,6 +42,29 @@ public static class FenceExtensions
         where TContext : DbContext
     {
         UseFences((DbContextOptionsBuilder)options);
+        return options;
+    }
+
+    /// <summary>
+    /// Allows a context without fences to write inside a <see cref="FenceScope"/>, for example to an audit log in
+    /// another database. Its writes succeed even after the lock is lost.
+    /// </summary>
+    /// <remarks>Options that also call <see cref="UseFences(DbContextOptionsBuilder)"/> stay fenced.</remarks>
+    /// <param name="options">The options builder of the context.</param>
+    /// <returns>The builder, so that calls can be chained.</returns>
+    public static DbContextOptionsBuilder ExemptFromFences(this DbContextOptionsBuilder options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        UnfencedWriteGuard.Start();
+        return options.AddInterceptors(UnfencedWriteGuard.Exemption);
+    }
+
+    /// <inheritdoc cref="ExemptFromFences(DbContextOptionsBuilder)"/>
+    /// <typeparam name="TContext">The type of the context.</typeparam>
+    public static DbContextOptionsBuilder<TContext> ExemptFromFences<TContext>(this DbContextOptionsBuilder<TContext> options)
+        where TContext : DbContext
+    {
+        ExemptFromFences((DbContextOptionsBuilder)options);
         return options;
     }
 
@@ -95,8 +119,9 @@ public static class FenceExtensions
     }
 
     /// <summary>
-    /// Begins a scope in which writes succeed only if the handle still holds its lock. The scope affects all
-    /// contexts that are configured with <see cref="UseFences(DbContextOptionsBuilder)"/>.
+    /// Begins a scope in which writes succeed only if the handle still holds its lock. A write through a context
+    /// that has neither <see cref="UseFences(DbContextOptionsBuilder)"/> nor
+    /// <see cref="ExemptFromFences(DbContextOptionsBuilder)"/> throws <see cref="InvalidOperationException"/>.
     /// </summary>
     /// <remarks>
     /// The scope applies to the calling method and the code that it calls, including asynchronous code. In an
@@ -140,9 +165,9 @@ public static class FenceExtensions
     /// </remarks>
     /// <typeparam name="TContext">
     /// The type of the context. It must be registered directly or through a factory, and it must be configured with
-    /// <see cref="UseFences(DbContextOptionsBuilder)"/>. Otherwise the host does not start. Options can differ between
-    /// tenants, so each write is checked as well. A write without fences fails if the registered context depends on
-    /// <c>WorkContext</c> or cannot be created without a tenant. Any other write without fences logs a warning.
+    /// <see cref="UseFences(DbContextOptionsBuilder)"/>. Otherwise the host does not start. A write through any other
+    /// context of this type fails if its options have neither that call nor
+    /// <see cref="ExemptFromFences(DbContextOptionsBuilder)"/>.
     /// </typeparam>
     /// <param name="work">The options of the job, task or service.</param>
     /// <example>
@@ -158,11 +183,14 @@ public static class FenceExtensions
         where TContext : DbContext
     {
         ArgumentNullException.ThrowIfNull(work);
-        BackgroundWorkDbContextFence fence = new(typeof(TContext));
+        UnfencedWriteGuard.Start();
         if (work is ISupportsDeferredFencing fenced)
-            fenced.FenceEachWith(fence.Begin, BackgroundWorkDbContextFence.Check<TContext>);
+            fenced.FenceEachWith(Begin, DbContextStartupCheck.Run<TContext>);
         else
-            work.BeginEachWith(fence.Begin, BackgroundWorkDbContextFence.Check<TContext>);
+            work.BeginEachWith(Begin, DbContextStartupCheck.Run<TContext>);
+
+        // Creating a context for a check here would select a database before the work has selected its tenant.
+        static FenceScope Begin(IServiceProvider services, HoldingHandle held) => new(held, typeof(TContext));
     }
 
     internal static string? FindProblem(DbContext context) => InterceptorsOf(context).Contains(SaveChangesFenceInterceptor.Instance)

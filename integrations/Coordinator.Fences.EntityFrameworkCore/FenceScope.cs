@@ -19,20 +19,20 @@ public sealed class FenceScope : IDisposable
     private readonly HoldingHandle _handle;
     private readonly DbContext? _context;
     private readonly Type _of = typeof(DbContext);
-    private readonly Action<DbContext>? _onUnfencedWrite;
 
     // Identifies one use of the context, because a pool reuses context instances.
     private readonly DbContextId _use;
 
     internal FenceScope(HoldingHandle handle)
     {
+        UnfencedWriteGuard.EnsureActive();
         _handle = handle;
         Entered.Value = [.. Entered.Value ?? [], this];
     }
 
     /// <summary>Creates a scope that applies only to contexts of <paramref name="contextType"/>.</summary>
-    internal FenceScope(HoldingHandle handle, Type contextType, Action<DbContext> onUnfencedWrite)
-        : this(handle) => (_of, _onUnfencedWrite) = (contextType, onUnfencedWrite);
+    internal FenceScope(HoldingHandle handle, Type contextType)
+        : this(handle) => _of = contextType;
 
     /// <summary>
     /// Creates a scope that applies to everything that <paramref name="context"/> writes, regardless of the calling
@@ -52,9 +52,8 @@ public sealed class FenceScope : IDisposable
     internal static HoldingHandle[] HandlesFor(DbContext context) =>
         [.. AmbientFor(context).Concat(Of(context)).Select(scope => scope._handle)];
 
-    /// <summary>Returns the handler of the innermost scope that expects the context to have fences, if any.</summary>
-    internal static Action<DbContext>? FindUnfencedWriteHandler(DbContext context) =>
-        AmbientFor(context).LastOrDefault(scope => scope._onUnfencedWrite is not null)?._onUnfencedWrite;
+    /// <summary>Returns the handle of the innermost ambient scope that covers the context, if any.</summary>
+    internal static HoldingHandle? FindInnermostHandle(DbContext context) => AmbientFor(context).LastOrDefault()?._handle;
 
     /// <summary>Ends the scope. The lock is not released.</summary>
     public void Dispose()

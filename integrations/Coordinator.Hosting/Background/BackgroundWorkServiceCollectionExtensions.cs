@@ -1,4 +1,3 @@
-using Coordinator.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
@@ -44,13 +43,7 @@ public static class BackgroundWorkServiceCollectionExtensions
         services.AddOptions<BackgroundWorkOptions>().Validate(
             options => BackgroundWorkOptions.IsValidSessionTtl(options.SessionTtl),
             $"{nameof(BackgroundWorkOptions)}.{nameof(BackgroundWorkOptions.SessionTtl)} must be {BackgroundWorkOptions.SessionTtlRange}.");
-        services.TryAddSingleton(_ => new TenantDbContextRegistry());
-        services.TryAddScoped(_ => new WorkContextResolutionTracker());
-        services.TryAddScoped(scope =>
-        {
-            scope.GetRequiredService<WorkContextResolutionTracker>().IsResolved = true;
-            return new WorkContext(null, null, null);
-        });
+        services.TryAddScoped(_ => new WorkContext(null, null, null));
         services.TryAddSingleton<LeaderServiceStopSignal>();
         return services.AddSingleton(
             provider => new EffectiveBackgroundWorkOptions(provider, provider.GetRequiredService<ILoggerFactory>().CreateLogger(LeaderServiceLog.Category)));
