@@ -19,7 +19,8 @@ public static class SingletonGrainSiloExtensions
     /// The grain starts without a caller, is not collected, and is activated again after a failure, a deployment or an
     /// outage. Its class must derive from <see cref="FencedGrain"/> or <see cref="FencedGrain{T}"/>. Make the same call
     /// in every silo, together with <c>UseCoordinator</c> or <c>UseCoordinatorClient</c>. The health check
-    /// <c>coordinator-leaders</c> is degraded after 30 seconds without an active grain.
+    /// <c>coordinator-leaders</c> is degraded after 30 seconds without an active grain, and while a timer callback or
+    /// call of the grain exceeds <see cref="SingletonGrainOptions.MaxCallDuration"/>.
     /// </remarks>
     /// <typeparam name="TGrain">The grain interface.</typeparam>
     /// <param name="builder">The silo builder.</param>
@@ -66,6 +67,10 @@ public static class SingletonGrainSiloExtensions
         BackgroundWorkAccessor.AddTo(builder.Services);
         builder.Services.AddSingleton<SingletonSiloClient>().AddSingleton<SingletonGrainDiagnoser>();
         builder.Services.AddSingleton<IActivationSupervisor, SingletonGrainRelocator>();
+        builder.AddIncomingGrainCallFilter<SingletonCallFilter>();
+        builder.Services.AddOptions<SingletonGrainOptions>().Validate(
+            options => options.MaxCallDuration > TimeSpan.Zero,
+            $"{nameof(SingletonGrainOptions)}.{nameof(SingletonGrainOptions.MaxCallDuration)} must be greater than 0.").ValidateOnStart();
     }
 
     private sealed class Validator(Type grain, IOptions<GrainTypeOptions> types) : IConfigurationValidator

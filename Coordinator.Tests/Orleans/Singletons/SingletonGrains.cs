@@ -77,6 +77,19 @@ public sealed class StuckSingleton(SingletonWorkLog work, TaskCompletionSource u
     }
 }
 
+public interface IHangingSingleton : IGrainWithStringKey;
+
+/// <summary>A grain whose timer hangs. The timer interleaves if the key says so.</summary>
+public sealed class HangingSingleton(TaskCompletionSource unblocked) : FencedGrain, IHangingSingleton
+{
+    public override Task OnActivateAsync(CancellationToken cancellationToken)
+    {
+        GrainTimerCreationOptions options = new(TimeSpan.Zero, TimeSpan.FromMilliseconds(100)) { Interleave = this.GetPrimaryKeyString() == "interleaving" };
+        this.RegisterGrainTimer(() => unblocked.Task, options);
+        return Task.CompletedTask;
+    }
+}
+
 public interface IPinnedSingleton : IGrainWithStringKey;
 
 /// <summary>A grain that Orleans always places on the same silo, and whose state is not in one of its fields.</summary>

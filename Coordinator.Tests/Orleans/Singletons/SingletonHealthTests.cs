@@ -1,5 +1,6 @@
 using Coordinator.Client;
 using Coordinator.Hosting;
+using Coordinator.Hosting.Orleans;
 using Coordinator.Tests.Integrations;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -43,6 +44,37 @@ public sealed class SingletonHealthTests(InProcessGroupFixture coordinator) : IC
         }
 
         bool IsWorking(Type grain) => billing.Work.Last(grain) is not null;
+    }
+
+    [Fact]
+    public async Task Every_silo_is_degraded_while_a_timer_hangs()
+    {
+        TaskCompletionSource unblocked = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using SingletonApplication shop = new(coordinator, "hanging", SessionTtl, silo => silo
+            .AddSingletonGrain<IHangingSingleton>("exclusive").AddSingletonGrain<IHangingSingleton>("interleaving")
+            .AddSingletonGrain<ITimerSingleton>("working")
+            .Configure<SingletonGrainOptions>(options => options.MaxCallDuration = TimeSpan.FromSeconds(8))
+            .Services.AddSingleton(unblocked));
+        try
+        {
+            await shop.JoinAsync();
+            await shop.JoinAsync();
+            foreach (RelayedSilo silo in shop.Silos)
+            {
+                await WaitForReportAsync(silo, "/exclusive");
+                string report = await WaitForReportAsync(silo, "/interleaving");
+                Assert.Contains("A timer callback has been running for", report, StringComparison.Ordinal);
+                Assert.DoesNotContain("/working", report, StringComparison.Ordinal);
+                Assert.DoesNotContain("has not been active", report, StringComparison.Ordinal);
+            }
+        }
+        finally
+        {
+            unblocked.SetResult();
+        }
+
+        foreach (RelayedSilo silo in shop.Silos)
+            await UntilAsync(async () => (await silo.CheckHealthAsync()).Status == HealthStatus.Healthy);
     }
 
     [Fact]

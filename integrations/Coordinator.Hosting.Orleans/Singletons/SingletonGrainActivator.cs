@@ -83,6 +83,10 @@ internal sealed class SingletonGrainActivator(
             singleton.RecordResponse();
             Volatile.Write(ref _hasLoggedFailure, 0);
         }
+        catch (TimeoutException e) when (SingletonCallTracker.IsStuck(e))
+        {
+            singleton.RecordResponse(stuckWork: e.Message);
+        }
         // The grain's own activation code can throw any exception.
         catch (Exception e) when (!stopping.IsCancellationRequested)
         {

@@ -41,7 +41,9 @@ internal sealed class SingletonGrainState(Type grainInterface, IdSpan key) : ISi
             _observation = isObserved ? _observation ?? new Observation(Stopwatch.GetTimestamp()) : null;
     }
 
-    public void RecordResponse() => Update(_ => new Observation(Stopwatch.GetTimestamp()) { HasResponded = true });
+    /// <param name="stuckWork">The grain's report of a timer callback or call that takes too long, if any.</param>
+    public void RecordResponse(string? stuckWork = null) =>
+        Update(_ => new Observation(Stopwatch.GetTimestamp()) { HasResponded = true, StuckWork = stuckWork });
 
     public void RecordFailure(string summary, bool isLockConflict) =>
         Update(observation => observation with { Failure = summary, IsLockConflict = isLockConflict });
@@ -61,8 +63,10 @@ internal sealed class SingletonGrainState(Type grainInterface, IdSpan key) : ISi
 
     public string? FindProblem()
     {
-        if (Volatile.Read(ref _observation) is not { } observation || observation.InactiveTime < MaxInactiveTime)
+        if (Volatile.Read(ref _observation) is not { } observation)
             return null;
+        if (observation.InactiveTime < MaxInactiveTime)
+            return observation.StuckWork;
 
         string duration = DurationFormat.Of(TimeSpan.FromSeconds(Math.Floor(observation.InactiveTime.TotalSeconds)));
         string?[] sentences =
@@ -84,6 +88,8 @@ internal sealed class SingletonGrainState(Type grainInterface, IdSpan key) : ISi
     private sealed record Observation(long Since)
     {
         public bool HasResponded { get; init; }
+
+        public string? StuckWork { get; init; }
 
         public string? Failure { get; init; }
 

@@ -28,7 +28,7 @@ public static class CoordinatorHealthChecksBuilderExtensions
 
     /// <summary>
     /// The tag of the check that is degraded while a leader service keeps failing or has returned, or a singleton grain
-    /// has not been active for 30 seconds.
+    /// is stuck or has not been active for 30 seconds.
     /// </summary>
     public const string LeadersTag = "leaders";
 

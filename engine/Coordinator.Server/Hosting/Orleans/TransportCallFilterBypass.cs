@@ -28,8 +28,12 @@ internal static class TransportCallFilterBypass
     {
         public Task Invoke(IIncomingGrainCallContext context) => IsTransport(context) ? InvokeGrainAsync(context) : context.Invoke();
 
-        private static async Task InvokeGrainAsync(IIncomingGrainCallContext context) =>
+        private static async Task InvokeGrainAsync(IIncomingGrainCallContext context)
+        {
+            if (ActivationProbe.Matches(context.Request))
+                context.TargetContext.GetComponent<IActivationProbeCheck>()?.ThrowIfStuck();
             context.Response = await context.Request.Invoke().ConfigureAwait(true);
+        }
     }
 
     private sealed class OutgoingBypass(IOutgoingGrainCallFilter filter) : IOutgoingGrainCallFilter
