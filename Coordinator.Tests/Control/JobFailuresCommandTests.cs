@@ -28,7 +28,7 @@ public sealed class JobFailuresCommandTests
         Assert.Contains("unresolved failures: 30", shown, StringComparison.Ordinal);
         Assert.Contains("next run: on request", shown, StringComparison.Ordinal);
 
-        CoordctlResult dismissed = await RunAsync(silo, "failures", "night", "--until", HumanTimeFormat.Format(Night.AddMinutes(1)), "--dismiss");
+        CoordctlResult dismissed = await RunAsync(silo, "failures", JobGroup.Job, "--until", HumanTimeFormat.Format(Night.AddMinutes(1)), "--dismiss");
         Assert.Contains("dismissed 2 of 2", dismissed.Error, StringComparison.Ordinal);
         Assert.Equal(0, (await RunAsync(silo, "failures", "--rerun")).Code);
 
@@ -85,6 +85,30 @@ public sealed class JobFailuresCommandTests
 
         await RunAsync(silo, "failures", "--rerun");
         Assert.Equal(ErrorCode.Ok, jobs.Copy().Start(session, due).Result.Error);
+    }
+
+    [Theory]
+    [InlineData("billing", 0, "billing")]
+    [InlineData("billing/", 0, "billing/a billing/ab")]
+    [InlineData("billing/a", 0, "billing/a")]
+    [InlineData("bill", 1, "")]
+    public async Task A_name_selects_exactly_one_job_and_a_final_slash_selects_the_jobs_under_it(string name, int code, string selected)
+    {
+        await using StateMachineGateway group = new() { UnixMs = Night.AddDays(1).ToUnixTimeMilliseconds() };
+        JobGroup jobs = new(group.Log);
+        long session = jobs.Follow("@manual");
+        string[] names = ["billing", "billing-eu", "billing/a", "billing/ab"];
+        Array.ForEach(names, job => jobs.Put(session, job: job));
+        Array.ForEach(names, job => jobs.Fail(session, Night.ToUnixTimeMilliseconds(), job));
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group);
+
+        CoordctlResult rerun = await RunAsync(silo, "failures", name, "--rerun");
+        await RunAsync(silo, "failures", name, "--dismiss");
+
+        Assert.Equal(selected, string.Join(' ', names.Where(job => jobs.Info(job)!.Pending is not null)));
+        Assert.Equal(selected, string.Join(' ', names.Where(job => jobs.Info(job)!.UnresolvedFailures == 0)));
+        Assert.DoesNotContain("billing-eu", rerun.Output, StringComparison.Ordinal);
+        Assert.Equal(code, rerun.Code);
     }
 
     [Fact]

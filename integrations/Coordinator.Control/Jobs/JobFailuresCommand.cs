@@ -8,10 +8,10 @@ internal static class JobFailuresCommand
 {
     public static Command Build()
     {
-        Argument<string> prefix = new("prefix")
+        Argument<string> name = new("name")
         {
             DefaultValueFactory = _ => "",
-            Description = "Selects only jobs whose names begin with this prefix.",
+            Description = "Selects exactly this job. With a final slash, selects all jobs under NAME/, such as a job's partitions. The default is all jobs.",
             CompletionSources = { NameCompletionProvider.Jobs },
         };
         Option<ParsedTime?> since = TimeOptionFactory.Create("--since", "Selects only runs that were due at or after this time.");
@@ -19,9 +19,9 @@ internal static class JobFailuresCommand
         Option<bool> traces = new("--stack-traces") { Description = "Prints the stack trace of each failure." };
         Option<bool> rerun = new("--rerun") { Description = "Reruns the selected failures, except those that are already being retried." };
         Option<bool> dismiss = new("--dismiss") { Description = "Removes the selected failures from the list. A waiting retry or rerun still starts." };
-        Command command = new("failures", "Lists the unresolved failed and lost runs of all jobs, and reruns or dismisses them.")
+        Command command = new("failures", "Lists the unresolved failed and lost runs of jobs, and reruns or dismisses them.")
         {
-            prefix, since, until, traces, rerun, dismiss,
+            name, since, until, traces, rerun, dismiss,
         };
         command.Validators.Add(parsed =>
         {
@@ -34,7 +34,13 @@ internal static class JobFailuresCommand
             long first = TimeOptionFactory.Read(parsed, since)?.ToUnixTimeSeconds() ?? 0;
             long last = TimeOptionFactory.Read(parsed, until)?.ToUnixTimeSeconds() ?? long.MaxValue;
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
-            List<JobFailureDescription> all = await client.Jobs.ListFailuresAsync(parsed.GetRequiredValue(prefix), cancelled).ToListAsync(cancelled);
+            string selection = parsed.GetRequiredValue(name);
+            bool isOneJob = selection is [.., not '/'];
+            List<JobFailureDescription> all = await client.Jobs.ListFailuresAsync(selection, cancelled)
+                .Where(failure => !isOneJob || failure.JobName == selection).ToListAsync(cancelled);
+            if (isOneJob && all.Count == 0 && await client.Jobs.GetAsync(selection, cancelled) is null)
+                return await ReportMissingAsync(selection);
+
             List<JobFailureDescription> failures =
                 all.FindAll(failure => failure.Run.ScheduledFor.ToUnixTimeSeconds() is var due && first <= due && due <= last);
             if (CommandOutputWriter.IsJson(parsed))
@@ -49,13 +55,20 @@ internal static class JobFailuresCommand
 
             if (parsed.GetValue(rerun))
                 return await ChangeAsync("requested a rerun of", failures.FindAll(failure => !failure.IsRetrying), client.Jobs.RerunAsync, cancelled);
-            return parsed.GetValue(dismiss) ? await DismissAsync(client.Jobs, parsed.GetRequiredValue(prefix), failures, cancelled) : ExitCode.Done;
+            return parsed.GetValue(dismiss) ? await DismissAsync(client.Jobs, selection, failures, cancelled) : ExitCode.Done;
         });
         return command;
     }
 
     /// <summary>Returns why a job's list of failures is incomplete, or null if it is complete.</summary>
     public static string? DescribeDropped(long dropped) => dropped > 0 ? $"earlier failures that were dropped because the list was full: {dropped}" : null;
+
+    private static async Task<int> ReportMissingAsync(string name)
+    {
+        await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(
+            $"coordctl: job {name} does not exist. To select all jobs under that name, such as a job's partitions, specify \"{name}/\"."));
+        return ExitCode.No;
+    }
 
     private static async Task ReportDroppedAsync(List<JobFailureDescription> failures)
     {
