@@ -158,7 +158,10 @@ public enum JobRunOutcome
     /// <summary>The run ended with an error.</summary>
     Failed = RunOutcome.Failed,
 
-    /// <summary>The run was stopped by its time limit, by the next run, or by an operator.</summary>
+    /// <summary>
+    /// The run was stopped by its time limit, the next run, a shutdown or an operator. This includes a run that
+    /// returned after it was canceled, and did not call <see cref="JobRun.MarkCompleted"/>.
+    /// </summary>
     Stopped = RunOutcome.Stopped,
 
     /// <summary>

@@ -46,6 +46,17 @@ public class JobRun : HoldingHandle
     /// </summary>
     public virtual string? Partition { get; }
 
+    internal bool IsMarkedCompleted { get; private set; }
+
+    /// <summary>
+    /// Declares that the job has finished all its work, so that the run succeeds even if its token is canceled when
+    /// the job returns.
+    /// </summary>
+    /// <remarks>
+    /// Call this method after the last step of the work. It has no effect if the job then throws or the lock is lost.
+    /// </remarks>
+    public virtual void MarkCompleted() => IsMarkedCompleted = true;
+
     /// <summary>
     /// Releases the lock and reports the result of the run. The result is ignored if the lock was already released.
     /// </summary>

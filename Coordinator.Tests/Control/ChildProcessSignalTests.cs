@@ -140,6 +140,37 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
         Assert.Equal(outcome == JobRunOutcome.HandedOver, described.Pending is not null);
     }
 
+    [Theory]
+    [InlineData("--if-lost=give-up", JobRunOutcome.Stopped, 124)]
+    [InlineData("--if-lost=start-again", JobRunOutcome.HandedOver, 124)]
+    [InlineData("--trust-exit-code", JobRunOutcome.Succeeded, 0)]
+    public async Task A_command_that_exits_with_zero_after_a_signal_is_interrupted_unless_its_exit_code_is_trusted(
+        string option, JobRunOutcome outcome, int code)
+    {
+        string started = Path.Combine(_folder, "started"), job = $"signals/zero-{outcome}";
+        using Process machine = Program(isMac: false).Start(
+            "job", "run", job, "--schedule", "@daily", option, "--retries", "1", "--",
+            "sh", "-c", "trap 'exit 0' TERM; echo > \"$0\"; while :; do sleep 0.1; done", started);
+        await ReadAsync(started, machine);
+        UnixSignals.Send(machine.Id, UnixSignal.Terminate);
+        await machine.WaitForExitAsync();
+
+        JobDescription described = (await group.Client.Jobs.GetAsync(job))!;
+        Assert.Equal((outcome, code), (Assert.Single(described.Runs).Outcome, machine.ExitCode));
+        Assert.Equal(outcome == JobRunOutcome.HandedOver, described.Pending is not null);
+    }
+
+    [Fact]
+    public async Task A_command_that_exits_with_zero_after_its_time_limit_is_not_retried()
+    {
+        // The command inherits a blocked SIGTERM, so it outlasts its time limit and exits normally.
+        CoordctlResult result = await new CoordctlRunner(group.Address) { Launcher = ["env", "--block-signal=TERM", "dotnet"] }.RunAsync(
+            "job", "run", "signals/late", "--schedule", "@daily", "--time-limit", "1ms", "--retries", "1", "--retry-delay", "1ms", "--", "sleep", "2");
+
+        JobDescription described = (await group.Client.Jobs.GetAsync("signals/late"))!;
+        Assert.Equal((JobRunOutcome.Stopped, null, 124), (Assert.Single(described.Runs).Outcome, described.Pending, result.Code));
+    }
+
     [Fact]
     public async Task A_job_that_is_signaled_after_its_time_limit_has_passed_is_not_retried()
     {

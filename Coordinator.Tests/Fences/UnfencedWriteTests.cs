@@ -3,7 +3,6 @@ using Coordinator.Fences.EntityFrameworkCore;
 using Coordinator.Fences.Npgsql;
 using Coordinator.Tests.Postgres;
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 
 namespace Coordinator.Tests.Fences;

@@ -132,20 +132,6 @@ public sealed class BackgroundWorkExecutionTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_that_returns_after_its_cancellation_succeeds_with_a_warning()
-    {
-        Work.Do = (run, stopping) => Task.WhenAny(Work.UntilReportedAsync(run, stopping));
-        JobInstance one = await StartAsync("one", job => job.OnStop = StoppedInstance.HandOver);
-        await Cluster.SkipAsync(Hour + Minute);
-        await one.StopAsync();
-
-        JobRunDescription run = Assert.Single((await DescribeAsync()).Runs);
-        Assert.Equal(JobRunOutcome.Succeeded, run.Outcome);
-        Assert.Contains("returned after it was canceled", run.Message, StringComparison.Ordinal);
-        Assert.Single(one.Log.Lines, line => line.Id == 4296);
-    }
-
-    [Fact]
     public async Task A_leader_service_is_degraded_while_it_keeps_failing_and_after_it_has_returned()
     {
         bool fails = true;

@@ -9,9 +9,10 @@ namespace Coordinator.Control;
 /// <param name="killDelay">
 /// The delay between sending SIGTERM to a command that must stop and killing the command.
 /// </param>
+/// <param name="trustsExitCode">Whether the exit code 0 means success even after a signal.</param>
 internal sealed class JobProcessRunner(
     IReadOnlyList<string> command, StopSignalHandler signals,
-    LockLossReasonDetector whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay)
+    LockLossReasonDetector whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay, bool trustsExitCode)
 {
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromDays(1);
 
@@ -47,11 +48,13 @@ internal sealed class JobProcessRunner(
         }
         if (run.LostToken.IsCancellationRequested)
             await LockAndElectCommands.ReportLossAsync(whyLost);
+
+        bool wasSignaled = over.IsCancellationRequested || signals.HasExternalSignal;
         return code switch
         {
             null => new CronAttemptResult(ExitCode.NotFound, null),
             _ when run.LostToken.IsCancellationRequested => new CronAttemptResult(ExitCode.Killed, new RunResult { Outcome = RunOutcome.Lost }),
-            0 when !over.IsCancellationRequested => new CronAttemptResult(ExitCode.Done, new RunResult { Outcome = RunOutcome.Succeeded }),
+            0 when !wasSignaled || trustsExitCode => new CronAttemptResult(ExitCode.Done, new RunResult { Outcome = RunOutcome.Succeeded }),
             _ when run.ReleaseRequested.IsCancellationRequested =>
                 new CronAttemptResult(FailureOf(code.Value), new RunResult { Outcome = RunOutcome.Stopped, Message = "stopped on request" }),
             // After an external signal, do not retry on this machine, even if the time limit was also reached.
@@ -67,14 +70,15 @@ internal sealed class JobProcessRunner(
     private CronAttemptResult Fail(int code, RunOutcome outcome, string message, int failures)
     {
         RunResult result = new() { Outcome = outcome, Message = message };
-        if (failures < retries)
+        // A command that exited with 0 might have finished, so a retry could repeat its work.
+        if (failures < retries && code != ExitCode.Done)
             result.RetryAfterUs = (long)ExponentialBackoff.GetDelay(retryDelay, MaxRetryDelay, failures).TotalMicroseconds;
         return new CronAttemptResult(FailureOf(code), result);
     }
 
     /// <summary>
-    /// Returns the exit code for a failed attempt, which is never 0. A command that was stopped did not finish its
-    /// work, even if it exited with 0.
+    /// Returns the exit code for a failed attempt, which is never 0. A command that was stopped might not have
+    /// finished its work, even if it exited with 0.
     /// </summary>
     private static int FailureOf(int code) => code == ExitCode.Done ? ExitCode.NotAcquired : code;
 }

@@ -51,6 +51,10 @@ internal static class JobRunCommand
             CommandLineDurationFormat.Option("--time-limit", "The time after which the command receives SIGTERM and counts as failed.", "30m or 2h");
         Option<TimeSpan?> ttl = CommandLineDurationFormat.Option(
             "--ttl", "How long this machine keeps the run if it loses its connection. The default is 10 seconds, or 1 minute with --database.");
+        Option<bool> trustExitCode = new("--trust-exit-code")
+        {
+            Description = "Counts the exit code 0 as success even after a signal. Use it only if the command never exits with 0 before it has finished.",
+        };
         Option<bool> now = new("--now") { Description = "Runs the job once now, outside the schedule." };
         Option<bool> restore = new("--restore") { Description = "Restores this schedule if another schedule has replaced it." };
         Option<bool> verbose = new("--verbose")
@@ -61,9 +65,10 @@ internal static class JobRunCommand
             Run, $"Runs a command when it is due, on one of the machines whose crontabs contain this line. "
                 + $"The command's environment contains {LockAndElectCommands.NameVariable}, {LockAndElectCommands.FencingTokenVariable}, "
                 + $"{ScheduledForVariable} and {AttemptVariable}. Exit codes: the command's own; also 0 if another machine runs it; "
-                + $"124: another client holds the job's lock; 125: not run; 127: command not found; 137: the lock was lost.")
+                + $"124: another client holds the job's lock, or the command exited with 0 after a signal; 125: not run; 127: command not found; "
+                + $"137: the lock was lost.")
         {
-            name, commandLine, schedule, zone, ifLost, retries, retryDelay, limit, ttl, now, restore, verbose,
+            name, commandLine, schedule, zone, ifLost, retries, retryDelay, limit, ttl, trustExitCode, now, restore, verbose,
         };
         command.SetAction(async (parsed, cancelled) =>
         {
@@ -73,7 +78,7 @@ internal static class JobRunCommand
             JobRunCommandOptions options = new(parsed.GetValue(ifLost) == StartAgain, parsed.GetValue(restore), parsed.GetValue(now), parsed.GetValue(verbose));
             JobProcessRunner process = new(
                 parsed.GetRequiredValue(commandLine), signals, whyLost, options.IsAgainIfLost, parsed.GetValue(limit), KillDelay, parsed.GetValue(retries),
-                parsed.GetValue(retryDelay) ?? TimeSpan.FromMinutes(1));
+                parsed.GetValue(retryDelay) ?? TimeSpan.FromMinutes(1), parsed.GetValue(trustExitCode));
             await using CoordinatorClient client = GlobalOptions.Open(parsed, parsed.GetValue(ttl), whyLost);
             return await new CronInvocationHandler(
                 client, job, due, options, TimeProvider.System, process.RunAsync, line => Console.Error.WriteLine($"coordctl: {line}")).RunAsync(cancelled);

@@ -108,6 +108,8 @@ internal sealed class DelegateJobFactory
 
     private sealed class DelegateJob(DelegateJobFactory factory, object?[] services) : ScheduledJob
     {
+        internal override bool ReceivesToken => factory._parameters.Any(parameter => parameter.IsToken);
+
         protected override async Task RunAsync(JobRun run, CancellationToken stopping)
         {
             object?[] arguments = [.. factory._parameters.Select((parameter, index) => parameter.IsRun ? run : parameter.IsToken ? stopping : services[index])];

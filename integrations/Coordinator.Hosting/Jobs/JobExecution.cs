@@ -15,6 +15,7 @@ internal sealed class JobExecution(
     ILogger log) : IDisposable
 {
     private const string AfterStop = "The run will not be repeated because a stop was requested.";
+    private const string Interrupted = "The run returned after it was canceled, so its work might be incomplete.";
 
     private readonly JobRun _run = start.Run;
     private readonly CancellationTokenSource _stop = new();
@@ -121,17 +122,14 @@ internal sealed class JobExecution(
 
     private async Task<RunResult> WorkAsync(BackgroundWorkExecution execution, CancellationToken over)
     {
+        bool isInterrupted = false;
         try
         {
-            await execution.RunAsync(scopes, Options.Scopes, create, (job, token) => job.StartAsync(_run, token), over);
+            await execution.RunAsync(scopes, Options.Scopes, create, RunJobAsync, over);
             if (_run.LostToken.IsCancellationRequested)
                 return Lose(null);
-            string duration = DurationFormat.Of(Duration());
-            JobLog.Succeeded(log, _run.Name, _run.ScheduledFor, duration);
-            if (!over.IsCancellationRequested)
-                return new RunResult { Outcome = RunOutcome.Succeeded };
-            JobLog.ReturnedAfterCancellation(log, _run.Name, _run.ScheduledFor);
-            return new RunResult { Outcome = RunOutcome.Succeeded, Message = "The run returned after it was canceled, so its work might be incomplete." };
+
+            return isInterrupted ? HandleStop(_reason, hasReturned: true) : Succeed();
         }
         catch (Exception e) when (_run.LostToken.IsCancellationRequested)
         {
@@ -139,12 +137,27 @@ internal sealed class JobExecution(
         }
         catch (Exception e) when (over.IsCancellationRequested && StopExceptionClassifier.IsOrderly(e))
         {
-            return HandleStop(_reason);
+            return HandleStop(_reason, hasReturned: false);
         }
         catch (Exception e)
         {
             return Fail(e, execution.Span);
         }
+
+        // Decide before the scope is disposed, because a later cancellation has not interrupted the job.
+        async Task RunJobAsync(ScheduledJob job, CancellationToken stopping)
+        {
+            await job.StartAsync(_run, stopping);
+            bool isCanceled = stopping.IsCancellationRequested || IsStopRequested;
+            isInterrupted = isCanceled && job.ReceivesToken && !_run.IsMarkedCompleted;
+        }
+    }
+
+    private RunResult Succeed()
+    {
+        string duration = DurationFormat.Of(Duration());
+        JobLog.Succeeded(log, _run.Name, _run.ScheduledFor, duration);
+        return new RunResult { Outcome = RunOutcome.Succeeded };
     }
 
     private RunResult Fail(Exception fault, Activity? span)
@@ -164,30 +177,41 @@ internal sealed class JobExecution(
         return new RunResult { Outcome = RunOutcome.Lost };
     }
 
-    private RunResult HandleStop(StopReason reason)
+    /// <param name="hasReturned">
+    /// Whether the job returned instead of throwing. Such a run might have finished, so it is never retried.
+    /// </param>
+    private RunResult HandleStop(StopReason reason, bool hasReturned)
     {
         bool isHandedOver = reason is StopReason.Instance or StopReason.Disabled && !IsStopRequested
             && (Options.OnStop == StoppedInstance.HandOver || Options.OnLostRun == LostRun.StartAgain);
-        string why = reason switch
-        {
-            StopReason.Limit => $"The run exceeded its {nameof(ScheduledJobOptions.TimeLimit)} of {DurationFormat.Of(Options.TimeLimit!.Value)}.",
-            StopReason.NextRun => "The next run was due.",
-            StopReason.Instance => "The instance is stopping.",
-            StopReason.Disabled when state.Partition is not null => "The partition was removed, or the job was disabled on this instance.",
-            StopReason.Disabled => "The job was disabled on this instance.",
-            _ => string.IsNullOrEmpty(_run.ReleaseReason) ? "A stop was requested." : $"A stop was requested: {_run.ReleaseReason}",
-        };
+        string why = Explain(reason);
         RunResult stopped = new() { Outcome = isHandedOver ? RunOutcome.HandedOver : RunOutcome.Stopped };
         if (!isHandedOver)
-            stopped.Message = FailureSummaryFormatter.Shorten(why);
-        string next = isHandedOver ? "Another instance will restart the run."
-            : reason == StopReason.Limit ? PlanRetry(stopped)
-            : reason == StopReason.Instance
-                ? "The run's work is incomplete and will not be restarted. To restart such runs, set OnLostRun to StartAgain or OnStop to HandOver."
-            : "The run will not be restarted.";
-        JobLog.Stopped(log, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, why, next);
+            stopped.Message = FailureSummaryFormatter.Shorten(hasReturned ? $"{Interrupted} {why}" : why);
+
+        string next = reason switch
+        {
+            _ when isHandedOver => "Another instance will restart the run.",
+            StopReason.Limit when !hasReturned => PlanRetry(stopped),
+            StopReason.Instance => "The run will not be restarted. To restart such runs, set OnLostRun to StartAgain or OnStop to HandOver.",
+            _ => "The run will not be restarted.",
+        };
+        if (hasReturned)
+            JobLog.ReturnedAfterCancellation(log, _run.Name, _run.ScheduledFor, why, next);
+        else
+            JobLog.Stopped(log, _run.Name, DurationFormat.Of(Duration()), _run.ScheduledFor, why, next);
         return stopped;
     }
+
+    private string Explain(StopReason reason) => reason switch
+    {
+        StopReason.Limit => $"The run exceeded its {nameof(ScheduledJobOptions.TimeLimit)} of {DurationFormat.Of(Options.TimeLimit!.Value)}.",
+        StopReason.NextRun => "The next run was due.",
+        StopReason.Instance => "The instance is stopping.",
+        StopReason.Disabled when state.Partition is not null => "The partition was removed, or the job was disabled on this instance.",
+        StopReason.Disabled => "The job was disabled on this instance.",
+        _ => string.IsNullOrEmpty(_run.ReleaseReason) ? "A stop was requested." : $"A stop was requested: {_run.ReleaseReason}",
+    };
 
     /// <summary>Sets the retry delay in <paramref name="result"/> if the run has retries left.</summary>
     /// <returns>A sentence for the log that says what happens next.</returns>

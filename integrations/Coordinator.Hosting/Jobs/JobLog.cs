@@ -122,9 +122,9 @@ internal static partial class JobLog
     public static partial void ExceededTimeLimit(ILogger log, string name, string limit, DateTimeOffset scheduledFor);
 
     [LoggerMessage(4296, LogLevel.Warning,
-        "Job \"{Name}\" returned after the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} was canceled. The run counts as successful and will not "
-        + "be restarted. If its work can be incomplete, call ThrowIfCancellationRequested instead of returning")]
-    public static partial void ReturnedAfterCancellation(ILogger log, string name, DateTimeOffset scheduledFor);
+        "Job \"{Name}\" returned after the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} was canceled, so the run counts as interrupted. "
+        + "{Reason} {Next} If the job has finished its work, call JobRun.MarkCompleted before returning")]
+    public static partial void ReturnedAfterCancellation(ILogger log, string name, DateTimeOffset scheduledFor, string reason, string next);
 
     [LoggerMessage(4297, LogLevel.Warning,
         "Job \"{Name}\" has a partition source here but not on other instances, so both forms run. Pause one form until the deployment is complete")]

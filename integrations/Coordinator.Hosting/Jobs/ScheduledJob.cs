@@ -11,7 +11,14 @@ namespace Coordinator.Hosting;
 /// </remarks>
 public abstract class ScheduledJob
 {
+    /// <summary>Whether the job's code receives the run's token, and can therefore stop early.</summary>
+    internal virtual bool ReceivesToken => true;
+
     /// <summary>Executes one run. The run succeeds if the method returns and fails if it throws.</summary>
+    /// <remarks>
+    /// If <paramref name="stopping"/> is canceled when the method returns, the run is interrupted instead of
+    /// successful, unless you have called <see cref="JobRun.MarkCompleted"/>.
+    /// </remarks>
     /// <param name="run">
     /// The run's due time and lock. Pass its <see cref="HoldingHandle.FencingToken"/> with each write, so that the
     /// store can reject late writes from a paused instance.

@@ -19,7 +19,7 @@ public abstract class StartupTask
     /// </param>
     /// <param name="stopping">
     /// A token that is canceled when the startup is aborted or the lock is lost. After a lost lock, the task runs
-    /// again.
+    /// again. An aborted startup fails even if the task returns normally.
     /// </param>
     /// <returns>A task that represents the work.</returns>
     protected abstract Task RunAsync(HoldingHandle held, CancellationToken stopping);

@@ -92,6 +92,9 @@ internal sealed class StartupTaskRunner(
             JobLog.TaskLost(log, task.Name);
             return false;
         }
+
+        // A task that polls its token returns early, and the host must not start its services after unfinished work.
+        cancellationToken.ThrowIfCancellationRequested();
         string duration = DurationFormat.Of(time.GetElapsedTime(began));
         JobLog.TaskEnded(log, task.Name, duration);
         return true;

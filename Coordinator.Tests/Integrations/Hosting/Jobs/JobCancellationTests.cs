@@ -45,7 +45,11 @@ public sealed class JobCancellationTests : JobTest
     [Fact]
     public async Task A_run_that_ignores_its_time_limit_is_logged_and_reported_by_every_instance()
     {
-        Work.Do = (run, _) => Work.UntilReportedAsync(run, CancellationToken.None);
+        Work.Do = async (run, _) =>
+        {
+            await Work.UntilReportedAsync(run, CancellationToken.None);
+            run.MarkCompleted();
+        };
         JobInstance one = await StartAsync("one", job => job.TimeLimit = 10 * Minute);
         await Cluster.SkipAsync(Hour + 9 * Minute);
         JobInstance two = await StartAsync("two", job => job.TimeLimit = 10 * Minute);
