@@ -120,6 +120,9 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     internal ClientGroupRouter Router => _groups
         ?? throw new InvalidOperationException("A mock of CoordinatorClient has no connection. Use a client of Coordinator.Testing instead.");
 
+    /// <inheritdoc cref="LostWorkRegistry.List"/>
+    internal (Machine.LostGrant Grant, TimeSpan Age)[] LostWork => _groups?.LostWork.List() ?? [];
+
     /// <inheritdoc cref="CoordinatorClientOptions.IsOverGrains"/>
     internal bool IsOverGrains => _groups?.Options.IsOverGrains == true;
 

@@ -26,6 +26,18 @@ public sealed class CoordinatorClientOptions
     public TimeSpan SessionTtl { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
+    /// Gets or sets how long the client keeps a lost lock, permit, leadership or renewed lease in the cluster while its
+    /// handle is not disposed.
+    /// </summary>
+    /// <value>From zero to one day. The default is 5 minutes.</value>
+    /// <remarks>
+    /// After an outage that outlasts <see cref="SessionTtl"/>, the next holder waits until the canceled work has
+    /// stopped and disposed its handle. This limit frees the grant if the work hangs. It is measured from the loss and
+    /// includes the rest of the outage. Zero releases a lost grant immediately.
+    /// </remarks>
+    public TimeSpan MaxWindDown { get; set; } = TimeSpan.FromMinutes(5);
+
+    /// <summary>
     /// Gets or sets a value indicating whether the client's sessions can expire as soon as this process exits, instead
     /// of after <see cref="SessionTtl"/>.
     /// </summary>
@@ -216,6 +228,8 @@ public sealed class CoordinatorClientOptions
             $"from {DurationFormat.Of(Limits.TtlMin)} to {DurationFormat.Of(Limits.TtlMax)}");
         Require(RequestTimeout > TimeSpan.Zero && RequestTimeout <= Limits.WaitMax, nameof(RequestTimeout),
             DurationFormat.Of(RequestTimeout), $"greater than 0 and at most {DurationFormat.Of(Limits.WaitMax)}");
+        Require(MaxWindDown >= TimeSpan.Zero && MaxWindDown <= Limits.WaitMax, nameof(MaxWindDown), DurationFormat.Of(MaxWindDown),
+            $"from 0 to {DurationFormat.Of(Limits.WaitMax)}");
         Require(DriftMarginRatio is >= 0 and < 0.5, nameof(DriftMarginRatio), DriftMarginRatio, "at least 0 and less than 0.5");
         Require(DriftMargin >= TimeSpan.Zero && DriftMargin <= SessionTtl / 4, nameof(DriftMargin), DurationFormat.Of(DriftMargin),
             "from 0 to a quarter of SessionTtl");
@@ -278,6 +292,7 @@ public sealed class CoordinatorClientOptions
         {
             Endpoints = endpoints,
             SessionTtl = sessionTtl,
+            MaxWindDown = MaxWindDown,
             ExpiresSessionsOnExit = ExpiresSessionsOnExit,
             RequestTimeout = RequestTimeout,
             DriftMarginRatio = DriftMarginRatio,

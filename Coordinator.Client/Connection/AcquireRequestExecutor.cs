@@ -39,6 +39,11 @@ internal static class AcquireRequestExecutor
             // The process might have been paused since the lock was granted. Never return a lock that is already lost.
             if (!((LostTokenMonitor)holding.Monitor!).IsKnownLost())
                 return holding;
+
+            // The caller gets no handle to dispose, so end the wind-down of the grant here.
+            if (!request.IsCacheable)
+                holding.IsHandedOut = false;
+            _ = groups.Of(holding.Name).ReleaseAsync(holding, ReleaseMode.Committed);
             if (request.MaxHold > TimeSpan.Zero && grants == MaxExpiredGrants)
             {
                 throw new CoordinatorException(

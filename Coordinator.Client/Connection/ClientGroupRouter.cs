@@ -21,10 +21,12 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
 
     /// <summary>Creates the router without connecting.</summary>
     /// <param name="count">The number of groups, or 0 if it is not known yet.</param>
-    public ClientGroupRouter(CoordinatorClientOptions options, int count = 0)
+    /// <param name="parent">The router of the client, if this router serves further sessions of that client.</param>
+    public ClientGroupRouter(CoordinatorClientOptions options, int count = 0, ClientGroupRouter? parent = null)
     {
         Options = options;
         Clock = new ClientClock(options.TimeProvider, options.Platform);
+        LostWork = parent?.LostWork ?? new LostWorkRegistry(Clock);
         _runtimes = new GroupClient?[Math.Max(count, 1)];
         _count = count;
     }
@@ -32,6 +34,9 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
     public CoordinatorClientOptions Options { get; }
 
     public ClientClock Clock { get; }
+
+    /// <summary>The lost handles of all sessions of the client.</summary>
+    public LostWorkRegistry LostWork { get; }
 
     /// <summary>The number of groups in the cluster, or 0 if it is not known yet.</summary>
     public int Count => Volatile.Read(ref _count);
@@ -76,7 +81,7 @@ internal sealed class ClientGroupRouter : IAsyncDisposable
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(CoordinatorClient));
-            ClientGroupRouter child = new(options, _count);
+            ClientGroupRouter child = new(options, _count, this);
             _children = [.. _children, child];
             return child;
         }

@@ -65,6 +65,15 @@ internal static partial class ClientLog
             case ClientDiagnosticEvent.OwnHoldingAwaited(var name, var token, var label):
                 OwnHoldingAwaited(log, name, token, label);
                 break;
+            case ClientDiagnosticEvent.WindDownStarted(var name, var count, var limit):
+                WindDownStarted(log, DurationFormat.Of(limit), count, name);
+                break;
+            case ClientDiagnosticEvent.WindDownExceeded(var name, var token, var limit):
+                WindDownExceeded(log, name, token, DurationFormat.Of(limit));
+                break;
+            case ClientDiagnosticEvent.LostHandleAwaited(var name, var token):
+                LostHandleAwaited(log, name, token);
+                break;
             case ClientDiagnosticEvent.CycleFound(var name, var cycle):
                 CycleFound(log, name, cycle);
                 break;
@@ -128,6 +137,19 @@ internal static partial class ClientLog
 
     [LoggerMessage(4025, LogLevel.Warning, "Still waiting for \"{Name}\" because the cluster has not handled the request. {Reason}")]
     private static partial void ClusterAwaited(ILogger log, string name, string reason);
+
+    [LoggerMessage(4026, LogLevel.Information,
+        "The client keeps each lost grant until its handle is disposed, for at most {MaxWindDown}. Handles: {Count}, starting with \"{Name}\"")]
+    private static partial void WindDownStarted(ILogger log, string maxWindDown, int count, string name);
+
+    [LoggerMessage(4027, LogLevel.Warning,
+        "The lost handle of \"{Name}\" with token {Token} was not disposed within {MaxWindDown}. The client releases the grant, although its work "
+        + "might still be running. Pass LostToken to the work and dispose the handle, or increase MaxWindDown")]
+    private static partial void WindDownExceeded(ILogger log, string name, long token, string maxWindDown);
+
+    [LoggerMessage(4028, LogLevel.Warning,
+        "An acquire request is waiting for \"{Name}\" until this client disposes its lost handle with token {Token}")]
+    private static partial void LostHandleAwaited(ILogger log, string name, long token);
 
     [LoggerMessage(EventId = 4030, Message = "Lease \"{Name}\" with token {Token} has ended. {Reason}")]
     private static partial void LeaseLost(ILogger log, LogLevel level, string name, long token, string reason);

@@ -39,7 +39,7 @@ public sealed record AcquireOptions
     /// <value>At most one minute. The default is zero.</value>
     /// <remarks>
     /// The delay gives the last requests of a failed holder time to reach the protected resource. It does not apply
-    /// after a normal release.
+    /// after a normal release, but it does after the release of a handle whose session was lost.
     /// </remarks>
     public TimeSpan LockDelay { get; init; }
 

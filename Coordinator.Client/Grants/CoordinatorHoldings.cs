@@ -147,8 +147,8 @@ public abstract class CoordinatorHoldings
                 break;
         }
         string blocked = description?.Name ?? names[0];
-        return new LockNotAcquiredException(
-            blocked, $"\"{blocked}\" was not acquired within {DurationFormat.Of(wait)}. {description}".TrimEnd(), description);
+        string message = $"\"{blocked}\" was not acquired within {DurationFormat.Of(wait)}. {description}".TrimEnd();
+        return new LockNotAcquiredException(blocked, $"{message} {Groups.LostWork.Explain(_kind, names)}".TrimEnd(), description);
     }
 
     // The holders are read only to explain a wait that has already timed out. An error here must not replace that

@@ -148,7 +148,8 @@ public sealed record HolderDescription
     {
         string who = SessionId == 0 ? "a lease" : $"session {SessionId}";
         string label = string.Join(", ", new[] { SessionMetadata, Label }.Where(text => text.Length > 0));
-        return $"{who}{(label.Length > 0 ? $" ({label})" : "")} for {Held.TotalSeconds:F1} s";
+        string lost = ReleaseReason == Machine.LostGrant.ReportedReason ? $" ({ReleaseReason})" : "";
+        return $"{who}{(label.Length > 0 ? $" ({label})" : "")} for {Held.TotalSeconds:F1} s{lost}";
     }
 
     internal static HolderDescription Of(LockHolder holder) => new()

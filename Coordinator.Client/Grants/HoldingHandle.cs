@@ -74,6 +74,8 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// cluster, or when the maximum hold time ends. A forced release and a leadership handover also count as a loss.
     /// A normal release does not cancel the token, including the release after background work has returned. Only a
     /// fenced grain cancels the token before its release, because the grain's code can still be running.</para>
+    /// <para>Dispose a lost handle when your work has stopped. If the cluster still has the grant, the client keeps it
+    /// until then, for at most <see cref="CoordinatorClientOptions.MaxWindDown"/>.</para>
     /// <para>Reading the property compares the current time with the session's deadline. If the wall clock has passed
     /// the deadline but the monotonic clock has not, the property blocks for up to 1 second until the cluster confirms
     /// the session.</para>
@@ -181,9 +183,9 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// after <see cref="DisposeAsync"/>.
     /// </summary>
     /// <remarks>
-    /// The method does not throw if the grant is already lost, or if the cluster does not respond within the request
-    /// timeout. After a timeout, the client retries the release in the background. At the latest, the grant is released
-    /// when the session ends.
+    /// The method does not throw if the cluster does not respond within the request timeout, and it does not wait if
+    /// the session is lost. In both cases, the client continues the release in the background. At the latest, the grant
+    /// is released when the session ends.
     /// </remarks>
     /// <param name="cancellationToken">A token that cancels the wait for the confirmation, but not the release.</param>
     /// <returns>

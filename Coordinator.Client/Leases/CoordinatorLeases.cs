@@ -140,6 +140,10 @@ public class CoordinatorLeases : CoordinatorHoldings
             // lost.
             if (!((LostTokenMonitor)leased.Lease.Monitor!).IsKnownLost())
                 return new LeaseHandle(Groups.Of(name), leased.Lease);
+
+            // The caller gets no handle to dispose, so end the wind-down of the lease here.
+            if (renews)
+                _ = Groups.Of(name).ReleaseAsync(leased.Lease);
         }
     }
 

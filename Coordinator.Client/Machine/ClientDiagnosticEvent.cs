@@ -50,6 +50,16 @@ internal abstract record ClientDiagnosticEvent
 
     public sealed record HoldingLost(string Name, long Token, string Reason) : ClientDiagnosticEvent;
 
+    /// <summary>The client keeps lost grants in the cluster until their handles are disposed.</summary>
+    /// <param name="Name">The name of the first grant.</param>
+    public sealed record WindDownStarted(string Name, int Count, TimeSpan Limit) : ClientDiagnosticEvent;
+
+    /// <summary>A lost handle was not disposed in time, so the client releases its grant.</summary>
+    public sealed record WindDownExceeded(string Name, long Token, TimeSpan Limit) : ClientDiagnosticEvent;
+
+    /// <summary>An acquire request has been waiting a long time for a lost handle of this same client.</summary>
+    public sealed record LostHandleAwaited(string Name, long Token) : ClientDiagnosticEvent;
+
     /// <summary>An acquire request has been waiting a long time for a lock that this same client holds.</summary>
     public sealed record OwnHoldingAwaited(string Name, long Token, string Label) : ClientDiagnosticEvent;
 

@@ -50,6 +50,12 @@ internal abstract record ClientEffect
     /// </summary>
     public sealed record SessionLost(Session Session, string Reason) : ClientEffect;
 
+    /// <summary>Reports that the client no longer renews a lost session.</summary>
+    public sealed record SessionWoundDown(Session Session) : ClientEffect;
+
+    /// <summary>Reports that the client has started or stopped waiting for the disposal of a lost handle.</summary>
+    public sealed record LostWorkChanged(LostGrant Grant, bool IsRunning) : ClientEffect;
+
     /// <summary>Reports that a lock or other grant was lost although its session is still alive.</summary>
     public sealed record HoldingLost(HeldGrant Holding, string Reason) : ClientEffect;
 

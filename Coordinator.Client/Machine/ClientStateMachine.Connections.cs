@@ -10,7 +10,7 @@ internal sealed partial class ClientStateMachine
 
     private bool HasOpenRequests => _operations.Count > 0 || _operations.Unsent.Count > 0 || _groupCountWaiters.IsAny;
 
-    private bool HasSomethingToKeepAlive => _leases.IsAny || _sessions.IsAnyAlive;
+    private bool HasSomethingToKeepAlive => _leases.IsAny || _sessions.IsAnyAlive || _sessions.IsAnyWindingDown;
 
     /// <summary>Reports that the WebSocket connection identified by <paramref name="number"/> is open.</summary>
     public void Connected(int number, DualClockTimestamp now)

@@ -97,6 +97,8 @@ internal sealed partial class ClientStateMachine
         _callers.Complete(operation, new CallResult.Rejected(failure.Code, failure.Message));
         if (operation is QueryOperation query)
             _grants.OnRejected(query);
+        if (operation is QueryOperation { ChecksKeyOf: { } owner })
+            _windDownRequests.OnKeyRead(owner, entry: null);
         if (operation is WriteOperation { Sends: > 1 })
             _operations.CloseInDoubt(operation);
         else if (operation is not AcquireOperation acquire)

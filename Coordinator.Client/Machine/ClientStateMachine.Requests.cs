@@ -102,6 +102,12 @@ internal sealed partial class ClientStateMachine
             case AcquireOperation acquire:
                 _grants.BeginAcquire(acquire);
                 break;
+            case ReleaseOperation { Holding.Lost: { } lost }:
+                ReleaseLostHandle(operation, lost);
+                break;
+            case ReleaseLeaseOperation { Lease.Lost: { } lost }:
+                ReleaseLostHandle(operation, lost);
+                break;
             case ReleaseOperation release:
                 _grants.BeginRelease(release);
                 break;
@@ -117,7 +123,8 @@ internal sealed partial class ClientStateMachine
             // A watch waits for the cluster without a timeout.
             case StreamOperation stream:
                 stream.Deadline = TimeSpan.MaxValue;
-                _operations.Add(stream);
+                if (!TryEndJobWatch(stream))
+                    _operations.Add(stream);
                 break;
         }
     }

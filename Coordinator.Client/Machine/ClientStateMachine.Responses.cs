@@ -155,7 +155,18 @@ internal sealed partial class ClientStateMachine
                 break;
         }
 
+        if (command is WriteOperation write)
+            OnWriteEnded(session, write, isApplied: result.Error == ErrorCode.Ok);
         EndWhenDrained(session);
+    }
+
+    private void OnWriteEnded(Session session, WriteOperation write, bool isApplied)
+    {
+        // No caller writes in a session that winds down.
+        if (session.Phase == SessionPhase.WindingDown)
+            _windDownRequests.OnRequestEnded(session);
+        else if (isApplied && session.HasKeys)
+            session.Bindings.OnApplied(write.Frame!.Command);
     }
 
     /// <summary>
@@ -168,10 +179,10 @@ internal sealed partial class ClientStateMachine
         Session session = command.Session!;
         if (command is WriteOperation { Sends: 1, Caller: not null })
             _operations.SendInNextSession(command);
-        if (session.IsAlive)
-            Lose(session, "The cluster ended the session.");
-        else
+        if (!session.IsAlive)
             EndWithSession(command);
+        if (session.IsRenewed)
+            Lose(session, "The cluster ended the session.");
     }
 
     private void OnLeaseResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
@@ -234,6 +245,8 @@ internal sealed partial class ClientStateMachine
             _connection.OnSuccess();
             _quorum.OnQuorumConfirmed();
             _keepAliveSender.Extend(session, sent, response.TtlUs);
+            if (session.Phase == SessionPhase.WindingDown)
+                _windDownRequests.OnKeepAliveConfirmed(session);
         }
     }
 
@@ -291,6 +304,8 @@ internal sealed partial class ClientStateMachine
             : new CallResult.Read(response, _cluster.Id));
         _operations.Close(query);
         _grants.OnResponse(query, response);
+        if (query.ChecksKeyOf is { } session)
+            _windDownRequests.OnKeyRead(session, response.Entries.FirstOrDefault());
     }
 
     private static bool IsRolledBack(QueryOperation asked, QueryAnswer response) =>

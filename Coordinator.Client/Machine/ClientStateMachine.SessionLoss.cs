@@ -21,6 +21,10 @@ internal sealed partial class ClientStateMachine
             case Session { IsAlive: true } session:
                 Abandon(session, Reason);
                 break;
+            // A grant without a maximum hold time has only its session's deadline.
+            case HeldGrant { Node: not null, Lifetime: null } holding:
+                Abandon(holding.Session, Reason);
+                break;
             case HeldGrant { Node: not null } holding:
                 _grants.Lose(holding, Reason, isOverInLog: false);
                 break;
@@ -29,6 +33,7 @@ internal sealed partial class ClientStateMachine
                 break;
         }
 
+        ReleaseWoundDown();
         Work();
     }
 
@@ -44,14 +49,17 @@ internal sealed partial class ClientStateMachine
         if (subject is HeldGrant { Node: not null } holding)
             _grants.Lose(holding, Reason, isOverInLog: false);
         else if (subject is Lease { IsOver: false } lease)
-            _leases.Abandon(lease, Reason);
+            _leases.Forget(lease, Reason);
+        else if (((subject as HeldGrant)?.Lost ?? (subject as Lease)?.Lost) is { } lost)
+            _windDowns.OnWorkStopped(lost);
 
+        ReleaseWoundDown();
         Work();
     }
 
     private void OnSessionEnded(SessionEnded ended)
     {
-        if (_sessions.Find(session => session.IsAlive && session.Id == ended.SessionId) is { } session)
+        if (_sessions.Find(session => session.IsRenewed && session.Id == ended.SessionId) is { } session)
             Lose(session, $"The cluster ended the session: {ended.Reason}.");
     }
 
@@ -65,20 +73,6 @@ internal sealed partial class ClientStateMachine
             Abandon(session, _clock.DescribePause(session, lifetime)
                 ?? lifetime.GetEndReason(_clock.Now, "No keep-alive was confirmed before the session's deadline."));
         }
-    }
-
-    /// <summary>
-    /// Handles a session that has expired according to the client's clock. The cluster could retain the session and
-    /// block waiters for another full TTL. The client therefore also closes the session in the cluster, after
-    /// reconnecting if necessary.
-    /// </summary>
-    private void Abandon(Session session, string reason)
-    {
-        // If any lock has a lock delay, let the session expire instead of closing it. A lock delay keeps other
-        // clients from acquiring a lock right after its holder has lost it, but the cluster applies the delay only when
-        // a session expires.
-        bool isToExpire = session.Holdings.Any(holding => holding.Request.LockDelay > TimeSpan.Zero);
-        LoseAndEnd(session, reason, isToExpire);
     }
 
     /// <summary>Marks a session as lost in the client and closes it in the cluster.</summary>
@@ -136,6 +130,12 @@ internal sealed partial class ClientStateMachine
     /// </param>
     private void Lose(Session session, string reason, bool isOverInLog = true)
     {
+        if (session.Phase == SessionPhase.WindingDown)
+        {
+            EndWindDown(session);
+            return;
+        }
+
         bool wasAlive = session.IsAlive;
 
         // Do not log the end of an unneeded session as a loss. A session is unneeded if it holds no locks and a
@@ -145,8 +145,20 @@ internal sealed partial class ClientStateMachine
         if (!wasAlive)
             return;
 
+        ReportLoss(session, reason, isWanted);
+        ForgetLostHoldings(session);
+        EndRequestsAndGrants(session, isOverInLog);
+    }
+
+    private void ReportLoss(Session session, string reason, bool isWanted)
+    {
         _effects.Add(new ClientEffect.SessionLost(session, reason));
         _effects.Log(new ClientDiagnosticEvent.SessionLost(session.Id, reason, isWanted));
+    }
+
+    private void EndRequestsAndGrants(Session session, bool isOverInLog)
+    {
+        bool staysOpen = session.Phase == SessionPhase.WindingDown;
         foreach (ClientOperation operation in _operations.InOrder())
         {
             if (operation is not CommandOperation command || command.Session != session)
@@ -162,11 +174,17 @@ internal sealed partial class ClientStateMachine
                 continue;
             }
 
-            // Keep this delayed release request open so that it is still sent. Otherwise, the lock could stay held
-            // until the session expires in the cluster.
-            if (!isOverInLog && command is ReleaseOperation && _operations.IsHeld(command))
+            // Keep this release request open so that it is still sent. Otherwise, the lock could stay held until the
+            // session ends in the cluster.
+            if (!isOverInLog && command is ReleaseOperation && (staysOpen || _operations.IsHeld(command)))
             {
                 _callers.Complete(command, new CallResult.Released());
+                continue;
+            }
+
+            if (staysOpen && command is GrantUpdateOperation { IsDowngrade: true })
+            {
+                _callers.Complete(command, new CallResult.Rejected(ErrorCode.SessionNotFound, Session.LossText));
                 continue;
             }
 

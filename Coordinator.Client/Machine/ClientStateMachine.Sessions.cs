@@ -149,6 +149,14 @@ internal sealed partial class ClientStateMachine
         TimeSpan next = TimeSpan.MaxValue;
         foreach (Session session in _sessions)
         {
+            if (session.Phase == SessionPhase.WindingDown)
+            {
+                if (_connection.IsReady)
+                    next = Earlier(next, _clock.Monotonic + _keepAliveSender.DueIn(session, _clock.Now));
+
+                continue;
+            }
+
             if (!session.IsAlive)
             {
                 if (!session.IsCreateOnWire && _operations.Unsent.Count > 0 && _connection.IsReady)

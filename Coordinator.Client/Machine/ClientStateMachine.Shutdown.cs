@@ -66,9 +66,13 @@ internal sealed partial class ClientStateMachine
     {
         const string Reason = "The client was disposed.";
 
-        // Work might still be running under a lock that is marked IsLeftToExpire. Let the session expire instead of
-        // closing it, as if the process had crashed.
-        bool isToExpire = session.Holdings.Any(holding => holding.IsLeftToExpire);
+        // Work might still be running under a lock that is marked IsLeftToExpire, and only an expiry applies the lock
+        // delay of a lost grant. Let the session expire instead of closing it, as if the process had crashed.
+        bool isToExpire = session.Holdings.Any(holding => holding.IsLeftToExpire) || session.LostHoldings.Any(MustExpire);
+        HeldGrant[] released = [.. session.LostHoldings.Where(holding => !MustExpire(holding))];
+        foreach (HeldGrant lost in released)
+            _grants.ReleaseDropped(lost);
+
         if (isToExpire)
         {
             foreach (HeldGrant other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
@@ -81,6 +85,8 @@ internal sealed partial class ClientStateMachine
         // could acquire a lock while the application still believes that it holds the lock.
         LoseAndEnd(session, Reason, isToExpire);
     }
+
+    private static bool MustExpire(HeldGrant lost) => lost.IsLeftToExpire || lost.Request.LockDelay > TimeSpan.Zero;
 
     private void Stop()
     {

@@ -31,6 +31,8 @@ internal sealed partial class ClientStateMachine
     private readonly KeepAliveSender _keepAliveSender;
     private readonly TakeoverTracker _takeovers;
     private readonly StreamItemDispatcher _streams;
+    private readonly WindDownTracker _windDowns;
+    private readonly WindDownRequestSender _windDownRequests;
     private readonly GrantManager _grants;
     private readonly LeaseManager _leases;
 
@@ -50,8 +52,10 @@ internal sealed partial class ClientStateMachine
         _keepAliveSender = new KeepAliveSender(options, _clock, _effects, _connection, _quorum, _sessions, _operations);
         _takeovers = new TakeoverTracker(options, _clock, _effects, _sessions);
         _streams = new StreamItemDispatcher(options, _effects, _callers, _operations);
-        _grants = new GrantManager(options, _clock, _effects, _connection, _sessions, _callers, _operations, _streams);
-        _leases = new LeaseManager(options, _clock, _effects, _callers, _operations);
+        _windDowns = new WindDownTracker(options, _clock, _effects);
+        _windDownRequests = new WindDownRequestSender(_clock, _operations);
+        _grants = new GrantManager(options, _clock, _effects, _connection, _sessions, _callers, _operations, _streams, _windDowns);
+        _leases = new LeaseManager(options, _clock, _effects, _callers, _operations, _windDowns);
     }
 
     /// <summary>
@@ -90,7 +94,7 @@ internal sealed partial class ClientStateMachine
     public TimeSpan NextTick()
     {
         TimeSpan next = Earlier(_operations.NextDue, Earlier(NextLinkDue(), NextSessionDue()));
-        next = Earlier(next, Earlier(_grants.NextDue, _leases.NextDue));
+        next = Earlier(next, Earlier(_windDowns.NextDue, Earlier(_grants.NextDue, _leases.NextDue)));
         if (!_stopped)
             next = Earlier(next, Earlier(_takeovers.NextDue, _stopBy));
 
@@ -111,6 +115,7 @@ internal sealed partial class ClientStateMachine
 
         _grants.LoseOverdue();
         _leases.LoseOverdue();
+        ReleaseWoundDown();
 
         CheckLink();
         while (RequestTimersLeft > 0 && _operations.TakeDue() is { } due)

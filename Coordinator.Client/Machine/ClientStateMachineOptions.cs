@@ -12,6 +12,7 @@ internal sealed record ClientStateMachineOptions
     public required TimeSpan RequestTimeout { get; init; }
     public double DriftMarginRatio { get; init; } = 0.01;
     public TimeSpan DriftMargin { get; init; } = TimeSpan.FromMilliseconds(20);
+    public TimeSpan MaxWindDown { get; init; } = TimeSpan.FromMinutes(5);
     public string ClientName { get; init; } = "";
     public int MaxOpenRequests { get; init; } = 1024;
 
@@ -91,6 +92,12 @@ internal sealed record ClientStateMachineOptions
         int rounds = cutOffs / Math.Max(Endpoints.Count, 3);
         return ExponentialBackoff.GetDelay(ResponseTimeout, TimeSpan.FromSeconds(15), Math.Min(rounds, 10));
     }
+
+    /// <summary>
+    /// The limit of <see cref="MaxConnect"/> and <see cref="QuorumTimeout"/> while a session winds down. After an
+    /// outage, the client has less than one TTL to find a server with a quorum.
+    /// </summary>
+    public TimeSpan MaxWindDownResponse => Max(ResponseTimeout, TimeSpan.FromSeconds(2.5));
 
     /// <summary>
     /// The maximum expected delay of a timer tick. A longer delay shows that the client process was paused.

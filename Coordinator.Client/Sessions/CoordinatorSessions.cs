@@ -48,7 +48,7 @@ public class CoordinatorSessions
         if (inNamespace is not null && NamespaceProblem(inNamespace) is { } problem)
             throw new ArgumentException(problem, nameof(inNamespace));
         GroupRoutingKey scope = inNamespace is null ? GroupRoutingKey.OnlyGroup : GroupRoutingKey.Of(inNamespace);
-        ClientGroupRouter groups = new(_groups.Options.ForSession(ttl, metadata), _groups.Count);
+        ClientGroupRouter groups = new(_groups.Options.ForSession(ttl, metadata), _groups.Count, _groups);
         try
         {
             CallResult completion =

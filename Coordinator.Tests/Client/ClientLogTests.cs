@@ -53,6 +53,9 @@ public sealed class ClientLogTests
             new ClientDiagnosticEvent.OwnHoldingAwaited("a", 8, "why"),
             new ClientDiagnosticEvent.CycleFound("a", "why"),
             new ClientDiagnosticEvent.ClusterAwaited("a", "why"),
+            new ClientDiagnosticEvent.WindDownStarted("a", 1, TimeSpan.FromMinutes(5)),
+            new ClientDiagnosticEvent.WindDownExceeded("a", 8, TimeSpan.FromMinutes(5)),
+            new ClientDiagnosticEvent.LostHandleAwaited("a", 8),
             new ClientDiagnosticEvent.LeaseLost("a", 8, "why", IsStopping: false),
         ];
         Assert.Equal(
@@ -62,10 +65,10 @@ public sealed class ClientLogTests
             ClientLog.Write(log, 0, happened);
 
         Assert.Equal(
-            [4000, 4001, 4001, 4002, 4003, 4010, 4011, 4012, 4012, 4013, 4014, 4015, 4020, 4021, 4022, 4023, 4024, 4025, 4030],
+            [4000, 4001, 4001, 4002, 4003, 4010, 4011, 4012, 4012, 4013, 4014, 4015, 4020, 4021, 4022, 4023, 4024, 4025, 4026, 4027, 4028, 4030],
             log.Lines.Select(line => line.Id));
         Assert.Equal(
-            [4000, 4010, 4012, 4015, 4021],
+            [4000, 4010, 4012, 4015, 4021, 4026],
             log.Lines.Where(line => line.Level == LogLevel.Information).Select(line => line.Id));
         Assert.All(log.Lines, line => Assert.DoesNotContain('{', line.Text));
     }

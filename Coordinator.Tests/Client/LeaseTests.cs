@@ -70,18 +70,25 @@ public sealed class LeaseTests
 
     [Theory]
     [InlineData(true, false, 1)]
-    [InlineData(false, false, 0)]
+    [InlineData(false, false, 1)]
     [InlineData(true, true, 0)]
-    public void A_lost_lease_is_released_on_reconnect_unless_it_is_renewed_manually_or_has_a_lock_delay(
+    public void A_lost_lease_is_released_only_after_its_handle_is_disposed_and_its_lock_delay_has_passed(
         bool isRenewed, bool hasDelay, int releases)
     {
-        Grant(isRenewed, hasDelay);
+        Lease lease = Grant(isRenewed, hasDelay);
         _host.Disconnect();
         _host.PassTicking(ClientStateMachineHost.Validity);
         Assert.Single(_host.LostLeases);
         _host.Submit(new QueryOperation(new Query()));
         _host.Connect();
+        Assert.Equal(isRenewed, _host.Sent.Any(frame => frame.Command?.RenewLease?.LeaseId == 42));
+        Assert.DoesNotContain(_host.Sent, frame => frame.Command?.ReleaseLease is not null);
+
+        _host.Submit(new ReleaseLeaseOperation(lease.Name, lease.Id, lease));
+
         Assert.Equal(releases, _host.Sent.Count(frame => frame.Command?.ReleaseLease?.LeaseId == 42));
+        _host.Pass(lease.LockDelay);
+        Assert.Single(_host.Sent, frame => frame.Command?.ReleaseLease?.LeaseId == 42);
     }
 
     [Fact]

@@ -150,7 +150,7 @@ public sealed class ServerNotificationTests
     [Theory]
     [InlineData(ErrorCode.Ok, Outcome.Granted)]
     [InlineData(ErrorCode.TooManyHoldings, Outcome.None)]
-    internal void A_reentry_that_reveals_the_loss_of_one_lock_of_a_multi_lock_grant_releases_the_others(ErrorCode error, Outcome outcome)
+    internal void A_reentry_that_reveals_the_loss_of_one_lock_of_a_multi_lock_grant_ends_the_whole_grant(ErrorCode error, Outcome outcome)
     {
         HeldGrant both = AcquireTwoNow();
         _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], IsReentrant = true }, FiveSeconds));
@@ -158,6 +158,8 @@ public sealed class ServerNotificationTests
         _host.Respond(_host.Take(), new CommandResult { Error = error, Outcome = outcome, Token = 60 });
 
         Assert.Equal([both], _host.LostHoldings);
+        Assert.DoesNotContain(_host.Sent, frame => frame.Command?.ReleaseLock is not null);
+        _host.Submit(new ReleaseOperation(both));
         Assert.Contains(_host.Sent, frame => frame.Command?.ReleaseLock is { Name: "b", Token: 42 });
     }
 
@@ -198,31 +200,32 @@ public sealed class ServerNotificationTests
     }
 
     [Fact]
-    public void Losing_one_lock_of_a_multi_lock_grant_releases_the_others()
+    public void Losing_one_lock_of_a_multi_lock_grant_releases_the_others_when_the_handle_is_disposed()
     {
         HeldGrant both = AcquireTwoNow();
 
         Report(50, new SessionHolding { Name = "b", Token = 42 });
 
         Assert.Equal([both], _host.LostHoldings);
+        Assert.Empty(_host.Sent);
+        _host.Submit(new ReleaseOperation(both));
         Assert.Equal("a", TakeRelease().Command.ReleaseLock.Name);
         Assert.Equal("b", TakeRelease().Command.ReleaseLock.Name);
     }
 
     [Fact]
-    public void Releasing_a_lost_multi_lock_grant_completes_when_every_lock_is_released()
+    public void Releasing_a_lost_multi_lock_grant_completes_immediately_and_continues_in_the_background()
     {
         HeldGrant both = AcquireTwoNow();
         Report(50, new SessionHolding { Name = "b", Token = 42 });
-        ClientFrame a = TakeRelease(), b = TakeRelease();
 
         object caller = _host.Submit(new ReleaseOperation(both));
-        Assert.Empty(_host.Sent);
-        _host.Respond(a, ErrorCode.LockNotHeld);
-        Assert.False(_host.Completed.ContainsKey(caller));
-        _host.Respond(b, Outcome.Released);
 
         Assert.IsType<CallResult.Released>(_host.Completed[caller]);
+        _host.Respond(TakeRelease(), ErrorCode.LockNotHeld);
+        Assert.True(_host.Machine.HasOpenReleases);
+        _host.Respond(TakeRelease(), Outcome.Released);
+        Assert.False(_host.Machine.HasOpenReleases);
         object again = _host.Submit(new ReleaseOperation(both));
         Assert.IsType<CallResult.Released>(_host.Completed[again]);
     }

@@ -151,9 +151,10 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_lost_session_is_ended_on_the_cluster_as_soon_as_the_client_reconnects()
+    public void A_lost_session_without_handles_is_ended_on_the_cluster_as_soon_as_the_client_reconnects()
     {
-        _host.AcquireNow();
+        _host.Submit(new ReleaseOperation(_host.AcquireNow().Holding));
+        _host.Respond(_host.Take(), Outcome.Released);
         _host.Disconnect();
         _host.PassTicking(ClientStateMachineHost.Validity);
         Assert.Single(_host.Lost);
@@ -175,13 +176,28 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_lost_session_that_holds_a_lock_with_a_lock_delay_is_left_to_expire()
+    public void A_lost_session_with_a_handle_is_renewed_but_never_becomes_valid_again()
     {
-        _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], LockDelay = TimeSpan.FromSeconds(5) }, TimeSpan.Zero));
-        _host.Connect();
-        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Respond(_host.Take(), Outcome.Granted, 42);
+        _host.AcquireNow();
         _host.Pass(ClientStateMachineHost.Validity);
+        Assert.Single(_host.Lost);
+        _host.Order.Clear();
+
+        _host.RespondToKeepAlive(_host.Take());
+
+        Assert.Equal(LostGrant.ReportedReason, _host.Take(Command.OperationOneofCase.RequestRelease).Command.RequestRelease.Reason);
+        Assert.Empty(_host.Sent);
+        Assert.DoesNotContain(nameof(ClientEffect.SessionExtended), _host.Order);
+    }
+
+    [Fact]
+    public void A_loss_that_a_handle_detects_before_its_session_does_not_release_the_lock()
+    {
+        var (holding, _) = _host.AcquireNow();
+
+        _host.Machine.HostLost(holding, _host.Now);
+        _host.Pass(Instant);
+
         Assert.Single(_host.Lost);
         Assert.Empty(_host.Sent);
     }

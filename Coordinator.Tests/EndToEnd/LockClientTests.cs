@@ -48,8 +48,9 @@ public sealed class LockClientTests(RunningSilo running)
         Assert.False(await second.Locks.ForceReleaseAsync("nobody/has", "stuck"));
         await using LockHandle next = await waiting.WaitAsync(WaitTimeout);
         Assert.True(next.FencingToken > both.FencingToken);
+        Assert.Null(await second.Locks.TryAcquireAsync("l/b"));
         await both.DisposeAsync();
-        Assert.Null(await first.Locks.DescribeAsync("l/b"));
+        await using LockHandle freed = await second.Locks.AcquireAsync("l/b", WaitTimeout);
         ForcedReleaseEntry forced = Assert.Single(await ToListAsync(first.Locks.ListForcedReleasesAsync()));
         Assert.Equal(("l/a", both.FencingToken, "stuck", "two"), (forced.Name, forced.FencingToken, forced.Reason, forced.Label));
     }

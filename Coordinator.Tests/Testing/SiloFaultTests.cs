@@ -87,6 +87,7 @@ public sealed class SiloFaultTests
         Assert.False(held.IsHeld);
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => put);
         cluster.Restart();
+        await held.DisposeAsync();
         Task<LockHandle> again = client.Locks.AcquireAsync("a");
         await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
         Assert.True((await again).FencingToken > held.FencingToken);

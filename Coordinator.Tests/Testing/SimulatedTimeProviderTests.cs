@@ -111,6 +111,7 @@ public sealed class SimulatedTimeProviderTests
         LockHandle held = await cluster.CreateClient().Locks.AcquireAsync("a");
         cluster.Time.Advance(TimeSpan.FromMinutes(1));
         Assert.False(held.IsHeld);
+        await held.DisposeAsync();
         Task<LockHandle> next = cluster.CreateClient().Locks.AcquireAsync("a");
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
         Assert.True((await next).FencingToken > held.FencingToken);

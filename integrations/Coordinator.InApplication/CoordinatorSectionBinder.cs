@@ -28,6 +28,7 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
             throw new OptionsValidationException(Options.DefaultName, typeof(CoordinatorClientOptions), problems);
 
         Bind(nameof(options.SessionTtl), options.SessionTtl, Reader.Duration, value => options.SessionTtl = value);
+        Bind(nameof(options.MaxWindDown), options.MaxWindDown, Reader.Duration, value => options.MaxWindDown = value);
         Bind(nameof(options.RequestTimeout), options.RequestTimeout, Reader.Duration, value => options.RequestTimeout = value);
         Bind(nameof(options.DriftMargin), options.DriftMargin, Reader.Duration, value => options.DriftMargin = value);
         Bind(nameof(options.DriftMarginRatio), options.DriftMarginRatio, Reader.Ratio, value => options.DriftMarginRatio = value);

@@ -78,6 +78,7 @@ internal sealed class ClientLoop
             RequestTimeout = options.RequestTimeout,
             DriftMarginRatio = options.DriftMarginRatio,
             DriftMargin = options.DriftMargin,
+            MaxWindDown = options.MaxWindDown,
             ClientName = options.ClientName,
             MaxOpenRequests = options.MaxOpenRequests,
             Group = group,
@@ -451,8 +452,13 @@ internal sealed class ClientLoop
                     break;
                 case ClientEffect.SessionLost lost:
                     CloseMonitor(lost.Session);
-                    if (!lost.Session.IsClosedByShutdown && _livenessFiles.Remove(lost.Session, out LivenessFile? file))
-                        file.Dispose();
+                    DeleteLivenessFile(lost.Session);
+                    break;
+                case ClientEffect.SessionWoundDown woundDown:
+                    DeleteLivenessFile(woundDown.Session);
+                    break;
+                case ClientEffect.LostWorkChanged change:
+                    _groups.LostWork.Update(change.Grant, change.IsRunning);
                     break;
                 case ClientEffect.HoldingLost lost:
                     if (lost.Holding.Monitor is LostTokenMonitor held)
@@ -592,6 +598,12 @@ internal sealed class ClientLoop
         {
             _livenessFiles.Add(session, file);
         }
+    }
+
+    private void DeleteLivenessFile(Session session)
+    {
+        if (session is { IsRenewed: false, IsClosedByShutdown: false } && _livenessFiles.Remove(session, out LivenessFile? file))
+            file.Dispose();
     }
 
     /// <summary>

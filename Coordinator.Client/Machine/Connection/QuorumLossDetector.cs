@@ -47,7 +47,7 @@ internal sealed class QuorumLossDetector(
     {
         _awaitedSince = null;
         _showsOwnState = false;
-        _timeout = backoff.Spread(options.QuorumTimeout(link.CutOffs));
+        _timeout = backoff.Spread(link.QuorumTimeout);
         // If the client closed the previous connection because that server had no quorum, send a quorum check to the
         // new server immediately.
         _nextCheckAt = link.CutOffs == 0 ? TimeSpan.MaxValue : clock.Monotonic;

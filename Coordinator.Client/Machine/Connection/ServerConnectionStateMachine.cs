@@ -158,12 +158,17 @@ internal sealed class ServerConnectionStateMachine(
 
     private string ConfiguredEndpoint => options.Endpoints[_nextEndpoint % options.Endpoints.Count];
 
+    /// <summary>How long the client waits for proof that the current server can reach a quorum.</summary>
+    public TimeSpan QuorumTimeout => LimitDuringWindDown(options.QuorumTimeout(CutOffs));
+
     private TimeSpan WaitTimeout =>
-        IsReady ? options.QuorumTimeout(CutOffs)
+        IsReady ? QuorumTimeout
         // Use a short connection timeout while a session is alive, so that the client can try another server before the
         // session expires.
         : sessions.IsAnyAlive ? options.ResponseTimeout
-        : options.MaxConnect(_failures / options.Endpoints.Count);
+        : LimitDuringWindDown(options.MaxConnect(_failures / options.Endpoints.Count));
+
+    private TimeSpan LimitDuringWindDown(TimeSpan timeout) => sessions.IsAnyWindingDown ? Earlier(timeout, options.MaxWindDownResponse) : timeout;
 
     /// <summary>
     /// Returns whether <paramref name="number"/> identifies the current connection and that connection is not closed.

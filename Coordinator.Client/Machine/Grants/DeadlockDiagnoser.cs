@@ -8,7 +8,7 @@ namespace Coordinator.Client.Machine;
 /// <c>RejectDeadlock</c>, which declares that no other task uses the session, the request is rejected when it is made.
 /// </summary>
 internal sealed class DeadlockDiagnoser(
-    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, PendingOperations operations)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, PendingOperations operations, SessionList sessions)
 {
     /// <summary>
     /// The number of searches that run at a time. Their queries count toward the server's limit on open requests. One
@@ -24,6 +24,10 @@ internal sealed class DeadlockDiagnoser(
         if (FindOwnBlocker(acquire) is { } held)
         {
             effects.Log(new ClientDiagnosticEvent.OwnHoldingAwaited(held.Name, held.Token, held.Request.Label));
+        }
+        else if (FindLostBlocker(acquire) is { } lost)
+        {
+            effects.Log(new ClientDiagnosticEvent.LostHandleAwaited(lost.Names[0], lost.Token));
         }
         else if (acquire.Session is null || acquire.IsProbe)
         {
@@ -47,6 +51,10 @@ internal sealed class DeadlockDiagnoser(
     // Skip elections, because a candidate is expected to wait for the leader and continues its other work.
     private static bool CanBeInCycle(AcquireOperation acquire) =>
         acquire is { Caller: not null, Session: { IsAlive: true, Holdings.Count: > 0 }, IsResolved: false, Request.Kind: not HoldingKind.Election };
+
+    private LostGrant? FindLostBlocker(AcquireOperation acquire) => sessions.ToArray()
+        .SelectMany(session => session.LostHoldings, (_, holding) => holding.Lost!)
+        .FirstOrDefault(lost => lost.IsRunning && acquire.Queues.Any(queue => lost.Covers(queue.Key)));
 
     private static HeldGrant? FindOwnBlocker(AcquireOperation acquire) =>
         acquire.IsInLocalQueue || acquire.Session is null

@@ -26,6 +26,24 @@ internal sealed partial class GrantManager
         }
         if (Keep(release))
             return;
+        SendRelease(release);
+        // Remove the lock from the client's state only after sending the release, so that the cluster sees the release
+        // before the next queued acquire request.
+        Drop(holding);
+    }
+
+    /// <summary>Releases a grant that the client has already removed from its state.</summary>
+    public void ReleaseDropped(HeldGrant holding)
+    {
+        SendRelease(new ReleaseOperation(holding) { Id = open.NewId() });
+
+        // No later call on a lost handle waits for this release, because the cluster might still be unavailable.
+        holding.Releasing.Clear();
+    }
+
+    private void SendRelease(ReleaseOperation release)
+    {
+        HeldGrant holding = release.Holding;
         if (!holding.CanReleaseOrdered)
             release.Mode = ReleaseMode.Committed;
         AwaitDowngrade(holding);
@@ -34,9 +52,6 @@ internal sealed partial class GrantManager
             holding.Releasing.Add(new ReleaseOperation(holding, part) { Id = open.NewId() });
         foreach (ReleaseOperation part in holding.Releasing.ToArray())
             open.Add(part, holding.Session);
-        // Remove the lock from the client's state only after sending the release, so that the cluster sees the release
-        // before the next queued acquire request.
-        Drop(holding);
     }
 
     /// <summary>

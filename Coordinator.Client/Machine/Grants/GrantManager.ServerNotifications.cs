@@ -82,11 +82,17 @@ internal sealed partial class GrantManager
         }
     }
 
-    // The cluster can revoke one lock of a multi-lock grant. The client must then release the others.
-    private void LoseRevoked(HeldGrant holding) => Lose(
-        holding,
-        holding.Unmeasured is null ? "The cluster ended the grant." : "The grant ended before it could be returned to the caller.",
-        isOverInLog: holding.Request.Names.Count == 1);
+    private void LoseRevoked(HeldGrant holding)
+    {
+        // The cluster can revoke one lock of a multi-lock grant. The client releases the others after the work has
+        // stopped (safety rule 13).
+        bool hasOtherLocks = holding.Request.Names.Count > 1;
+        bool windsDown = hasOtherLocks && holding.HasHandle;
+        string reason = holding.Unmeasured is null ? "The cluster ended the grant." : "The grant ended before it could be returned to the caller.";
+        Lose(holding, reason, isOverInLog: !hasOtherLocks || windsDown);
+        if (windsDown)
+            windDowns.Begin(holding);
+    }
 
     private void RequestRelease(HeldGrant holding, string reason)
     {

@@ -10,13 +10,13 @@ namespace Coordinator.Client.Machine;
 internal sealed partial class GrantManager(
     ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ServerConnectionStateMachine link, SessionList sessions,
     WaitingCallers callers, PendingOperations open,
-    StreamItemDispatcher streams)
+    StreamItemDispatcher streams, WindDownTracker windDowns)
 {
     private readonly LocalWaitQueues _queues = new(options, clock, callers, open);
     private readonly MaxHoldDeadlineTracker _deadlines = new(options, clock);
     private readonly LockCache _unused = new(clock);
     private readonly TryAcquireQuorumChecks _quorumChecks = new(open);
-    private readonly DeadlockDiagnoser _deadlocks = new(options, clock, effects, open);
+    private readonly DeadlockDiagnoser _deadlocks = new(options, clock, effects, open, sessions);
 
     /// <summary>
     /// The acquire requests that wait behind other callers of this client and have not been sent to the cluster yet.

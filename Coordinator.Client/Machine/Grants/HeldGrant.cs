@@ -90,6 +90,12 @@ internal sealed class HeldGrant(Session session, AcquireRequest request, IReadOn
     /// <summary>Whether the grant has been returned to a caller.</summary>
     public bool IsHandedOut { get; set; }
 
+    /// <summary>Whether a caller has the grant now, so that work might be running under it.</summary>
+    public bool HasHandle => IsHandedOut && Unused is null;
+
+    /// <summary>The wind-down of the grant, from the loss of its handle until the client releases it.</summary>
+    public LostGrant? Lost { get; set; }
+
     /// <summary>The time at which the client last queried the cluster for the lock's remaining hold time.</summary>
     public TimeSpan MeasuredAt { get; set; } = TimeSpan.MinValue;
 

@@ -16,14 +16,16 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
     /// <summary>Whether the client renews the lease automatically.</summary>
     public bool IsRenewed { get; } = isRenewed;
 
-    /// <summary>
-    /// Whether the lease has a lock delay, which prevents it from being acquired again for some time after it expires.
-    /// </summary>
-    public bool HasDelay { get; init; }
+    /// <summary>The time for which the name cannot be acquired again after the lease has expired.</summary>
+    public TimeSpan LockDelay { get; init; }
 
     public required GuaranteedValidityPeriod Lifetime { get; set; }
 
+    /// <summary>Whether the handle is lost or released.</summary>
     public bool IsOver { get; set; }
+
+    /// <summary>The wind-down of a lost lease that the client still renews, or null.</summary>
+    public LostGrant? Lost { get; set; }
 
     TimeSpan ITimerHeapItem.Due { get; set; }
 

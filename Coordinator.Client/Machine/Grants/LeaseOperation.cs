@@ -23,7 +23,7 @@ internal sealed class AcquireLeaseOperation(AcquireLease acquire, bool isRenewed
     /// <summary>Whether the client renews the lease automatically.</summary>
     public bool IsRenewed => isRenewed;
 
-    public bool HasDelay => acquire.LockDelayUs > 0;
+    public TimeSpan LockDelay => TimeSpan.FromMicroseconds(acquire.LockDelayUs);
 
     public override Command CreateCommand() => new() { AcquireLease = acquire };
 }
@@ -46,4 +46,10 @@ internal sealed class ReleaseLeaseOperation(string name, long leaseId, Lease? le
     public override bool BypassesRequestLimit => true;
 
     public override Command CreateCommand() => new() { ReleaseLease = new ReleaseLease { Name = name, LeaseId = leaseId } };
+}
+
+/// <summary>Reports that work still runs under a lost lease. A repeated or late report is harmless.</summary>
+internal sealed class ReportLostLeaseOperation(Command report) : LeaseOperation
+{
+    public override Command CreateCommand() => report;
 }

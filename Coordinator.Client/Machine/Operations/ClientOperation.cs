@@ -139,7 +139,10 @@ internal sealed class QueryOperation(Query query) : ClientOperation
 
     // A caller might read a key to learn whether an abandoned write was applied. A linearizable read must therefore
     // wait until the outcome of that write is final.
-    public override bool IsOrdered => Caller is not null && !Query.Serializable && !IsProbe;
+    public override bool IsOrdered => (Caller is not null || ChecksKeyOf is not null) && !Query.Serializable && !IsProbe;
+
+    /// <summary>The lost session, if this internal query checks whether a key is still bound to it.</summary>
+    public Session? ChecksKeyOf { get; init; }
 
     /// <summary>
     /// The no-op command that preceded this query, if this is an internal query for a lock's remaining hold time.

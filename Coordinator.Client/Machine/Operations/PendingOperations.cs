@@ -108,6 +108,9 @@ internal sealed class PendingOperations(
         command.AnsweredBelow = session.Window.AnsweredBelow;
         operation.Frame = NewFrame(operation);
         operation.Frame.Command = command;
+        if (operation is WriteOperation { BindsKeys: true })
+            session.Bindings.Add(command);
+
         operation.Sends = 0;
         operation.FirstSent = null;
     }

@@ -69,6 +69,16 @@ internal sealed class StreamItemDispatcher(ClientStateMachineOptions options, Pe
         }
     }
 
+    /// <summary>Ends the watches of a lost session's jobs, so that the jobs are registered in a new session.</summary>
+    public void EndJobWatches(long sessionId)
+    {
+        foreach (JobWatchOperation watch in open.All.Concat(_paused).OfType<JobWatchOperation>().Where(watch => watch.SessionId == sessionId).ToArray())
+        {
+            callers.Complete(watch, new CallResult.StreamEnded(ErrorCode.SessionNotFound, Session.LossText, 0));
+            Withdraw(watch);
+        }
+    }
+
     public void Stop()
     {
         foreach (StreamOperation paused in _paused.ToArray())

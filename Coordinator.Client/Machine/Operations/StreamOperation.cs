@@ -90,6 +90,8 @@ internal sealed class JobWatchOperation(long sessionId) : StreamOperation
 {
     private long _seen;
 
+    public long SessionId => sessionId;
+
     public override Watch Resume() => new() { Jobs = new ObserveJobs { SessionId = sessionId, SeenIndex = _seen } };
 
     public override IReadOnlyList<StreamItem> Take(WatchPage page)

@@ -36,9 +36,9 @@ internal sealed class KeepAliveSender(
     {
         foreach (Session session in sessions)
         {
-            if (!session.IsAlive || DueIn(session, clock.Now) > TimeSpan.Zero)
+            if (!session.IsRenewed || DueIn(session, clock.Now) > TimeSpan.Zero)
                 continue;
-            if (session.NeedsKeepAliveAfterJump && session.Lifetime!.IsInDoubt(clock.Now))
+            if (session is { IsAlive: true, NeedsKeepAliveAfterJump: true } && session.Lifetime!.IsInDoubt(clock.Now))
                 effects.Log(new ClientDiagnosticEvent.SessionDoubted(session.Id, session.Lifetime.DescribeJump(clock.Now)!));
             Send(session);
         }
@@ -52,7 +52,7 @@ internal sealed class KeepAliveSender(
     {
         foreach (Session session in sessions)
         {
-            if (session.IsAlive)
+            if (session.IsRenewed)
                 Send(session);
         }
     }
@@ -69,7 +69,7 @@ internal sealed class KeepAliveSender(
         if (!_pending.Remove(correlationId, out (Session Session, DualClockTimestamp Sent) asked))
             return null;
         link.CancelExpectedResponse();
-        return asked.Session.IsAlive ? asked : null;
+        return asked.Session.IsRenewed ? asked : null;
     }
 
     /// <summary>Extends a session's lifetime after a confirmed keep-alive.</summary>
@@ -81,7 +81,10 @@ internal sealed class KeepAliveSender(
         if (ttlMicroseconds > 0)
             session.Ttl = Earlier(session.Ttl, TimeSpan.FromMicroseconds(ttlMicroseconds));
         session.Lifetime = session.Lifetime.RenewedAt(sent, options.Validity(session.Ttl));
-        effects.Add(new ClientEffect.SessionExtended(session, session.Lifetime));
+
+        // The lifetime of a lost session only paces its keep-alives.
+        if (session.IsAlive)
+            effects.Add(new ClientEffect.SessionExtended(session, session.Lifetime));
     }
 
     private void Send(Session session)

@@ -18,6 +18,12 @@ internal enum SessionPhase
     /// </summary>
     Draining,
 
+    /// <summary>
+    /// The session is lost, and accepts no request from a caller. The client renews it until the work under its lost
+    /// handles has stopped (safety rule 13).
+    /// </summary>
+    WindingDown,
+
     /// <summary>The session was lost or ended. This phase is final.</summary>
     Over,
 }
@@ -60,6 +66,16 @@ internal sealed class Session(byte[] nonce, long correlationId)
 
     public LinkedList<HeldGrant> Holdings { get; } = new();
 
+    /// <summary>The grants whose handles are lost, and which the client has not released yet.</summary>
+    public HashSet<HeldGrant> LostHoldings { get; } = [];
+
+    public SessionBindings Bindings { get; } = new();
+
+    public Queue<Command> UnsentLossReports { get; } = new();
+
+    /// <summary>The number of requests that the <see cref="WindDownRequestSender"/> has in progress.</summary>
+    public int OpenWindDownRequests { get; set; }
+
     /// <summary>
     /// Whether the session might own session-bound keys or job registrations. These keys and registrations must last as
     /// long as the client, so the session must stay open.
@@ -101,11 +117,14 @@ internal sealed class Session(byte[] nonce, long correlationId)
 
     public bool IsAlive => Phase is SessionPhase.Open or SessionPhase.Draining;
 
+    /// <summary>Whether the client sends keep-alives for the session.</summary>
+    public bool IsRenewed => IsAlive || Phase == SessionPhase.WindingDown;
+
     /// <summary>
     /// Whether the session is still needed. A session is no longer needed if a newer session has replaced it and it has
     /// no locks, other grants or keys left.
     /// </summary>
-    public bool IsNeeded => this is not { Phase: SessionPhase.Draining, Holdings.Count: 0, HasKeys: false };
+    public bool IsNeeded => this is not { Phase: SessionPhase.Draining, Holdings.Count: 0, LostHoldings.Count: 0, HasKeys: false };
 
     /// <summary>
     /// Whether a keep-alive must be sent now, because a wall clock jump was detected after the last keep-alive was

@@ -2,7 +2,7 @@ namespace Coordinator.Client.Machine;
 
 /// <summary>
 /// The client's sessions that have not ended, oldest first. There are several only if a session has reached its limit
-/// of locks.
+/// of locks or winds down.
 /// </summary>
 internal sealed class SessionList(ClientStateMachineOptions options)
 {
@@ -15,6 +15,8 @@ internal sealed class SessionList(ClientStateMachineOptions options)
     public bool IsOnlyOneLost { get; private set; }
 
     public bool IsAnyAlive => _sessions.Exists(session => session.IsAlive);
+
+    public bool IsAnyWindingDown => _sessions.Exists(session => session.Phase == SessionPhase.WindingDown);
 
     public int Count => _sessions.Count;
 
@@ -62,11 +64,19 @@ internal sealed class SessionList(ClientStateMachineOptions options)
         return true;
     }
 
+    /// <summary>Marks a session as lost, but keeps it in the list so that it is renewed.</summary>
+    public void WindDown(Session session) => Retire(session, SessionPhase.WindingDown);
+
     public void End(Session session)
     {
-        IsOnlyOneLost |= options.IsSingleSession && session.IsAlive;
-        session.Phase = SessionPhase.Over;
+        Retire(session, SessionPhase.Over);
         _sessions.Remove(session);
+    }
+
+    private void Retire(Session session, SessionPhase phase)
+    {
+        IsOnlyOneLost |= options.IsSingleSession && session.IsAlive;
+        session.Phase = phase;
         if (Current == session)
             Current = null;
     }

@@ -305,7 +305,7 @@ internal sealed partial class CoordinationState
             case Command.OperationOneofCase.ForceRelease:
                 return ForceRelease(command, context).ToApplyResult();
             case Command.OperationOneofCase.RequestRelease:
-                return Holdings.RequestRelease(command.RequestRelease, context).ToApplyResult();
+                return Holdings.RequestReleaseOrReportLoss(command.RequestRelease, sessionId: 0, context).ToApplyResult();
             case Command.OperationOneofCase.SetSemaphoreLimit:
                 return SetLimit(command, context).ToApplyResult();
             case Command.OperationOneofCase.ChangeJob:
@@ -439,7 +439,7 @@ internal sealed partial class CoordinationState
             case Command.OperationOneofCase.ForceRelease:
                 return ForceRelease(command, context);
             case Command.OperationOneofCase.RequestRelease:
-                return Holdings.RequestRelease(command.RequestRelease, context);
+                return Holdings.RequestReleaseOrReportLoss(command.RequestRelease, session.Id, context);
             case Command.OperationOneofCase.SetSemaphoreLimit:
                 return SetLimit(command, context);
             case Command.OperationOneofCase.PutJob when command.PutJob.Unregister:

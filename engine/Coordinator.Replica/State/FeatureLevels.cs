@@ -213,6 +213,9 @@ internal static class FeatureLevels
     /// <summary>The level from which an old transaction in the database does not slow down a peer's writes.</summary>
     internal const int PeerRowGenerations = 12;
 
+    /// <summary>The level from which a holder can report a lost handle of any kind of grant.</summary>
+    internal const int LossReports = 16;
+
     /// <summary>The level from which a peer compresses the snapshots in its storage.</summary>
     internal const int CompressedSnapshots = 14;
 

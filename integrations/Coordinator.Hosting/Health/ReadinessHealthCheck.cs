@@ -7,7 +7,8 @@ namespace Coordinator.Hosting;
 
 /// <summary>
 /// Checks that the cluster has a quorum and can serve this instance. A grace period or an outdated instance only
-/// degrades the result, because it affects all instances equally.
+/// degrades the result, because it affects all instances equally. Work that still runs under a lost handle also
+/// degrades the result.
 /// </summary>
 /// <param name="outage">
 /// The outage signal of an in-process cluster, or <see langword="null"/> for a remote cluster. The availability of a
@@ -15,7 +16,30 @@ namespace Coordinator.Hosting;
 /// </param>
 internal sealed class ReadinessHealthCheck(CoordinatorClient client, CoordinatorHealthOptions options, OutageSignal? outage) : IHealthCheck
 {
+    private const int MaxListed = 20;
+
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    {
+        HealthCheckResult cluster = await CheckClusterAsync(context, cancellationToken);
+        if (DescribeLostWork() is not { } lostWork)
+            return cluster;
+
+        HealthStatus status = cluster.Status == HealthStatus.Healthy ? HealthStatus.Degraded : cluster.Status;
+        return new HealthCheckResult(status, $"{cluster.Description} {lostWork}", cluster.Exception);
+    }
+
+    private string? DescribeLostWork()
+    {
+        string[] handles =
+        [
+            .. client.LostWork.Select(lost =>
+                $"{lost.Grant.Kind} \"{lost.Grant.Names[0]}\" with token {lost.Grant.Token}: lost, still running for {DurationFormat.Of(lost.Age)}."),
+        ];
+        string more = handles.Length > MaxListed ? $" {handles.Length - MaxListed} more lost handles are not disposed." : "";
+        return handles.Length == 0 ? null : string.Join(" ", handles.Take(MaxListed)) + more;
+    }
+
+    private async Task<HealthCheckResult> CheckClusterAsync(HealthCheckContext context, CancellationToken cancellationToken)
     {
         using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(options.Timeout);

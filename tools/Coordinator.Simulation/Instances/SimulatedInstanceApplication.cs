@@ -43,7 +43,7 @@ internal sealed class SimulatedInstanceApplication
 
     public SimulatedInstance Instance { get; }
 
-    /// <summary>The latest grant of the instance's own lock, which the application never releases.</summary>
+    /// <summary>The latest grant of the instance's own lock, which it releases only after a loss.</summary>
     public HeldGrant? OwnLock { get; private set; }
 
     /// <summary>The start time of the latest acquire request that the cluster has decided.</summary>
@@ -60,7 +60,12 @@ internal sealed class SimulatedInstanceApplication
         while (true)
         {
             if (!Holds(OwnLock))
+            {
+                if (OwnLock is { } lost)
+                    await TrySubmitAsync(new ReleaseOperation(lost));
                 Report(OwnLock = await AcquireAsync($"instances/{Instance.Number}"));
+            }
+
             await Process.DelayAsync(500_000);
         }
     }

@@ -57,6 +57,11 @@ internal sealed partial class LockReferenceModel
             case Command.OperationOneofCase.Proclaim when result.Outcome == Outcome.Done:
                 HeldBy(command, HoldingKind.Election, command.Proclaim.Name, result.Token).First().Value = command.Proclaim.Value;
                 break;
+            case Command.OperationOneofCase.RequestRelease
+                when result.Error == ErrorCode.Ok && command.RequestRelease is { LostToken: not 0 } report && Level >= FeatureLevels.LossReports:
+                foreach (AcquireRequestModel held in View(report.Kind, report.Name).Holders)
+                    held.IsReleaseRequested |= held.Token == report.LostToken && held.SessionId == command.SessionId;
+                break;
             case Command.OperationOneofCase.RequestRelease when result.Error == ErrorCode.Ok:
                 RequestRelease asked = command.RequestRelease;
                 foreach (AcquireRequestModel held in View(asked.Kind, asked.Name).Holders.Where(held => asked.Token == 0 || asked.Token == held.Token))

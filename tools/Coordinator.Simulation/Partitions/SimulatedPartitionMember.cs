@@ -175,6 +175,9 @@ internal sealed class SimulatedPartitionMember
         }
         else
         {
+            // The library releases a grant that is lost before its caller receives it.
+            if (completion is CallResult.Acquired { Holding: var lost })
+                await TryAsync(() => _client.SubmitAsync(new ReleaseOperation(lost)));
             Input(() => _machine.Owner.NotAcquired(partition, !hasResponse, Now));
         }
     }

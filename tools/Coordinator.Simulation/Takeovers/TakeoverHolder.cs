@@ -125,6 +125,8 @@ internal sealed class TakeoverHolder : ILocalServer, ITakeoverProver, IClientTra
         {
             try
             {
+                if (Grant is { Lost: not null } lost)
+                    await _client.SubmitAsync(new ReleaseOperation(lost));
                 if (!Holds(Grant) && await _client.SubmitAsync(new AcquireOperation(Name, TimeSpan.FromSeconds(5))) is CallResult.Acquired acquired)
                     Grant = acquired.Holding;
             }

@@ -221,7 +221,19 @@ const onlyHolder = (resource, holder, refresh) =>
     actions(resource, holder, refresh),
   );
 
-const asked = holder =>
+// A holder reports its lost handle as a release request with this reason (LostGrant.ReportedReason).
+const lostReason = 'lost, still running';
+
+const asked = holder => (holder.releaseRequested === lostReason ? lost(holder) : requested(holder));
+
+const lost = holder =>
+  note(
+    'plain',
+    `Lost, still running for ${duration(holder.releaseRequestedSeconds)}. `,
+    'The holder has canceled its work, and releases the grant when that work has stopped.',
+  );
+
+const requested = holder =>
   holder.releaseRequested !== undefined &&
   note(
     'plain',
