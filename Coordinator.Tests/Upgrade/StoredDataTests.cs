@@ -1,3 +1,4 @@
+using Coordinator.Replica.State;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Upgrade.Fixtures;
 using Xunit.Abstractions;
@@ -18,24 +19,33 @@ public abstract class StoredDataTests(ITestOutputHelper output)
 
     private static bool IsApplication(string fixture) => fixture.StartsWith("application-", StringComparison.Ordinal);
 
+    private static async Task UntilInAllDatabasesAsync(FixtureCluster cluster, string condition)
+    {
+        foreach (FixtureDatabase database in cluster.PeerDatabases)
+            await UntilAsync(async () => await database.ExecuteAsync(condition) is true, condition);
+    }
+
     private FixtureCluster CreateCluster(string fixture) => new(fixture, output);
 
     private async Task OpenUseAndRestoreAsync(string fixture)
     {
         await using FixtureCluster cluster = CreateCluster(fixture);
         await cluster.LoadAsync();
+        long storedIndex = await cluster.PeerDatabases.First().QueryAsync("SELECT max(last_index) FROM coordinator.peer");
 
         await cluster.StartAsync();
         await FixtureAssert.IsUnconfirmedAsync(cluster.Fixture, cluster.Urls[0]);
         foreach (string url in cluster.Urls)
             await FixtureAssert.HasAllDataAsync(cluster.Fixture, url);
         long token = await FixtureAssert.PassesLockToWaiterAsync(cluster.Urls[0]);
+        if (cluster.Fixture.Level < FeatureLevels.Minimum)
+            await UntilInAllDatabasesAsync(cluster, $"SELECT min(snapshot_index) > {storedIndex} FROM coordinator.peer");
         await cluster.StopAsync();
 
         await cluster.StartAsync();
         await FixtureAssert.IsUnconfirmedAsync(cluster.Fixture, cluster.Urls[0]);
-        foreach (FixtureDatabase database in cluster.PeerDatabases)
-            Assert.Equal(SchemaOfMinimumLevel, await database.QueryAsync("SELECT max(version)::bigint FROM coordinator.schema_version"));
+        // A busy database postpones the migration for a minute.
+        await UntilInAllDatabasesAsync(cluster, $"SELECT max(version) = {SchemaOfMinimumLevel} FROM coordinator.schema_version");
         await FixtureAssert.WaiterHoldsLockAsync(cluster.Urls[0], token);
         await FixtureAssert.HasAllDataButLocksAsync(cluster.Fixture, cluster.Urls[0]);
         await cluster.StopAsync();
