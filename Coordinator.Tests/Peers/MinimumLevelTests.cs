@@ -65,7 +65,7 @@ public sealed class MinimumLevelTests(PostgresServer server) : IClassFixture<Pos
 
         string reason = await silo.Gateways[0].MinimumLevel.JoinRejected.WaitAsync(TimeSpan.FromMinutes(1));
 
-        Assert.Contains("a version before 0.5.0 runs on web-2. Upgrade all instances to 0.5.0 first", reason, StringComparison.Ordinal);
+        Assert.Contains("a version before 0.5.0 runs on web-2. Upgrade the whole cluster to 0.5.0 first", reason, StringComparison.Ordinal);
         Assert.All(await RequestEverythingAsync(silo.Gateways[0]), message => Assert.EndsWith(reason, message, StringComparison.Ordinal));
         Assert.Equal(OldLevel, silo.Gateways[0].KnownFeatureLevel);
 

@@ -85,7 +85,7 @@ internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, 
         if (FindUnsupportedProcesses() is [_, ..] unsupported)
         {
             string reason = $"This version cannot join the cluster, because a version before {FeatureLevels.MinimumRelease} runs on "
-                + $"{string.Join(", ", unsupported)}. Upgrade all instances to {FeatureLevels.MinimumRelease} first, or stop all of them "
+                + $"{string.Join(", ", unsupported)}. Upgrade the whole cluster to {FeatureLevels.MinimumRelease} first, or stop it "
                 + "before you start this version. Nothing was changed.";
             _joinRejected.TrySetResult(reason);
             return reason;
