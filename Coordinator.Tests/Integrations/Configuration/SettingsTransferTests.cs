@@ -224,7 +224,7 @@ public sealed class SettingsTransferTests(InProcessGroupFixture group) : IClassF
         await Stored.PutAsync("back/currency", "SEK");
         await Stored.PutAsync("back/Currency", "NOK");
 
-        await Stored.RollBackSettingsAsync("back", then);
+        await SettingsRollBackRunner.RollBackAsync(Stored, "back", then, skipsLost: false, default);
 
         using var settings = (ConfigurationRoot)Read("back/");
         Assert.Equal("EUR", settings["Currency"]);
@@ -240,7 +240,7 @@ public sealed class SettingsTransferTests(InProcessGroupFixture group) : IClassF
         await Stored.DeleteAsync("features/Off/EnabledFor");
         await Stored.PutAsync("features/On", "true");
 
-        await Stored.RollBackSettingsAsync("features", then);
+        await SettingsRollBackRunner.RollBackAsync(Stored, "features", then, skipsLost: false, default);
 
         using var settings = (ConfigurationRoot)Read("features/");
         Assert.Equal((null, "AlwaysOn"), (settings["Off:EnabledFor:0:Name"], settings["On:EnabledFor:0:Name"]));

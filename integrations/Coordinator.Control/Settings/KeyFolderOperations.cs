@@ -60,7 +60,7 @@ internal static class KeyFolderOperations
         CoordinatorConfiguration configuration, string name, long revision, bool skipsLost, CancellationToken cancelled)
     {
         if (SettingPath.IsPrefix(name))
-            return await SettingsRollBackExtensions.RollBackAsync(configuration, name, revision, skipsLost, cancelled);
+            return await SettingsRollBackRunner.RollBackAsync(configuration, name, revision, skipsLost, cancelled);
         ConfigSnapshot then = await ReadAsync(configuration, name, revision, cancelled), now = await ReadAsync(configuration, name, null, cancelled);
         if (then.Lost.Count > 0 && !skipsLost)
             throw new ConditionFailedException($"The history has just discarded a value of {then.Lost[0].Name}. Nothing was rolled back.");
@@ -73,7 +73,7 @@ internal static class KeyFolderOperations
         foreach (string below in SettingPath.Separators.Select(separator => name + separator)
             .Where(below => keys.Any(key => key.StartsWith(below, StringComparison.Ordinal))))
         {
-            made = await SettingsRollBackExtensions.RollBackAsync(configuration, below, revision, skipsLost, cancelled);
+            made = await SettingsRollBackRunner.RollBackAsync(configuration, below, revision, skipsLost, cancelled);
         }
         return made;
     }

@@ -3,8 +3,8 @@ using Coordinator.Configuration.Provider;
 
 namespace Coordinator.Configuration;
 
-/// <summary>Provides extension methods that roll settings back to an earlier revision.</summary>
-internal static class SettingsRollBackExtensions
+/// <summary>Rolls settings back to an earlier revision.</summary>
+internal static class SettingsRollBackRunner
 {
     /// <summary>
     /// Rolls back the settings under a prefix, so that applications see the same settings as at an earlier revision.
@@ -20,14 +20,11 @@ internal static class SettingsRollBackExtensions
     /// The key prefix, as in <see cref="CoordinatorConfigurationBuilderExtensions.AddCoordinator"/>.
     /// </param>
     /// <param name="revision">The revision to restore.</param>
+    /// <param name="skipsLost">Whether to skip the keys whose earlier values are no longer retained.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The revision after the rollback.</returns>
     /// <exception cref="RevisionCompactedException">The revision is no longer retained.</exception>
-    public static Task<long> RollBackSettingsAsync(
-        this CoordinatorConfiguration configuration, string prefix, long revision, CancellationToken cancellationToken = default) =>
-        RollBackAsync(configuration, prefix, revision, skipsLost: false, cancellationToken);
-
-    internal static async Task<long> RollBackAsync(
+    public static async Task<long> RollBackAsync(
         CoordinatorConfiguration configuration, string prefix, long revision, bool skipsLost, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(configuration);
