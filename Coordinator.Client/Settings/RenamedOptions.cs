@@ -10,12 +10,9 @@ internal static class RenamedOptions
 {
     private static readonly Dictionary<string, string> NewNames = new(StringComparer.OrdinalIgnoreCase)
     {
-        ["CopyFile"] = "CacheFile",
-        ["LookInterval"] = "PollInterval",
         ["OpenRequestsMax"] = "MaxOpenRequests",
         ["RefusesDeadlocks"] = "RejectDeadlocks",
         ["RetryDelayMax"] = "MaxRetryDelay",
-        ["WitnessFolder"] = "DurabilityMarkerFolder",
     };
 
     public static bool IsOldName(string key) => NewNames.ContainsKey(key);

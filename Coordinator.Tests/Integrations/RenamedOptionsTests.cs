@@ -15,9 +15,6 @@ public sealed class RenamedOptionsTests
     [InlineData("OpenRequestsMax", "MaxOpenRequests")]
     [InlineData("refusesdeadlocks", "RejectDeadlocks")]
     [InlineData("RetryDelayMax", "MaxRetryDelay")]
-    [InlineData("CopyFile", "CacheFile")]
-    [InlineData("LookInterval", "PollInterval")]
-    [InlineData("WitnessFolder", "DurabilityMarkerFolder")]
     public void Every_binder_rejects_an_old_name(string oldName, string newName)
     {
         IConfigurationRoot configuration = new ConfigurationBuilder().AddCommandLine([$"Coordinator:{oldName}=5"]).Build();

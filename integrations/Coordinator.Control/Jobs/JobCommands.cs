@@ -201,7 +201,7 @@ internal static class JobCommands
         Console.WriteLine(job.LastSuccessAgo is { } ago ? $"  last success: {CommandLineDurationFormat.Format(ago)} ago" : "  last success: never");
         if (job.UnresolvedFailures > 0)
             Console.WriteLine($"  unresolved failures: {job.UnresolvedFailures} (run \"coordctl job failures {job.Name}\")");
-        if (JobFailuresCommand.DescribeDropped(job.DroppedFailures) is { } dropped)
+        if (JobFailuresCommand.DescribeDropped(job.UnresolvedFailures, job.DroppedFailures) is { } dropped)
             Console.WriteLine($"  {dropped}");
         if (job.InstanceCount > 0)
         {

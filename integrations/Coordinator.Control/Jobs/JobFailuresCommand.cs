@@ -60,8 +60,15 @@ internal static class JobFailuresCommand
         return command;
     }
 
-    /// <summary>Returns why a job's list of failures is incomplete, or null if it is complete.</summary>
-    public static string? DescribeDropped(long dropped) => dropped > 0 ? $"earlier failures that were dropped because the list was full: {dropped}" : null;
+    /// <summary>Returns why a job's list of failures is or might be incomplete, or null if it is complete.</summary>
+    public static string? DescribeDropped(int listed, long dropped)
+    {
+        if (dropped > 0)
+            return $"earlier failures that were dropped because the list was full: {dropped}";
+
+        // Failures that were dropped below feature level 15 are not counted.
+        return listed == Contracts.JobRules.RetainedFailures ? $"the list is full, and retains only the latest {listed} failures" : null;
+    }
 
     private static async Task<int> ReportMissingAsync(string name)
     {
@@ -74,7 +81,7 @@ internal static class JobFailuresCommand
     {
         foreach (IGrouping<string, JobFailureDescription> job in failures.GroupBy(failure => failure.JobName))
         {
-            if (DescribeDropped(job.First().DroppedFailures) is { } dropped)
+            if (DescribeDropped(job.Count(), job.First().DroppedFailures) is { } dropped)
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable($"coordctl: {job.Key}: {dropped}."));
         }
     }
