@@ -54,6 +54,27 @@ public sealed class ServerNotificationTests
     }
 
     [Fact]
+    public void A_write_lock_that_a_third_party_downgraded_is_lost_and_released()
+    {
+        var (holding, _) = _host.AcquireNow("a", 42);
+
+        Report(50, new SessionHolding { Name = "a", Token = 42, Shared = true });
+
+        Assert.Equal([holding], _host.LostHoldings);
+        Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Token);
+    }
+
+    [Fact]
+    public void A_read_lock_that_the_server_lists_as_shared_stays_held()
+    {
+        ReadNow();
+
+        Report(50, new SessionHolding { Name = "a", Token = 42, Shared = true });
+
+        Assert.Empty(_host.LostHoldings);
+    }
+
+    [Fact]
     public void A_release_request_is_reported_once_and_does_not_end_the_grant()
     {
         var (holding, _) = _host.AcquireNow("a", 42);

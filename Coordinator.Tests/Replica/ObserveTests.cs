@@ -160,6 +160,73 @@ public sealed class ObserveTests
         Assert.Equal(notice, _peer.PageOf(ticket).Session.Notice);
     }
 
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(5, true)]
+    public void Holder_is_notified_immediately_of_a_release_by_a_third_party(long requestId, bool overHttp)
+    {
+        (long session, WatchTicket ticket) = HoldAndWatch();
+
+        _peer.Commit(InSession(session, new Command { RequestId = requestId, OverHttp = overHttp, ReleaseLock = new ReleaseLock { Name = "a" } }));
+        _peer.CatchUp();
+
+        // The notice number is replicated state, which such a release does not change.
+        Assert.Equal(new SessionNotices { SessionId = session, Notice = session }, _peer.PageOf(ticket).Session);
+        Assert.True(_peer.Waits(Continue(ticket)));
+    }
+
+    [Fact]
+    public void Holder_is_notified_of_a_downgrade_by_a_third_party()
+    {
+        (long session, WatchTicket ticket) = HoldAndWatch();
+
+        _peer.Commit(InSession(session, new Command { DowngradeLock = new DowngradeLock { Name = "a" } }));
+        _peer.CatchUp();
+
+        Assert.True(Assert.Single(_peer.PageOf(ticket).Session.Holdings).Shared);
+    }
+
+    [Fact]
+    public void Holder_is_notified_of_a_release_that_the_replica_learns_from_a_snapshot()
+    {
+        (long session, WatchTicket ticket) = HoldAndWatch();
+
+        _peer.Commit(InSession(session, new Command { ReleaseLock = new ReleaseLock { Name = "a" } }));
+        _peer.Install();
+
+        Assert.Empty(_peer.PageOf(ticket).Session.Holdings);
+    }
+
+    [Fact]
+    public void Own_release_is_reported_with_the_next_progress_notification()
+    {
+        (long session, WatchTicket ticket) = HoldAndWatch();
+
+        _peer.Commit(InSession(session, new Command { RequestId = 2, ReleaseLock = new ReleaseLock { Name = "a" } }));
+        _peer.CatchUp();
+        Assert.True(_peer.Waits(ticket));
+        _peer.Turn(afterUs: new ReplicaOptions().WatchProgressUs);
+        Assert.Empty(_peer.PageOf(ticket).Session.Holdings);
+
+        WatchTicket next = Continue(ticket);
+        _peer.HearLeader();
+        _peer.Turn(afterUs: new ReplicaOptions().WatchProgressUs);
+        Assert.Null(_peer.PageOf(next).Session);
+    }
+
+    [Fact]
+    public void Own_release_is_reported_immediately_if_a_third_party_released_the_other_reentrant_hold()
+    {
+        (long session, WatchTicket ticket) = HoldAndWatch();
+        _peer.Commit(InSession(session, new Command { RequestId = 2, AcquireLock = new AcquireLock { Name = "a", Reentrant = true } }));
+
+        _peer.Commit(InSession(session, new Command { ReleaseLock = new ReleaseLock { Name = "a" } }));
+        _peer.Commit(InSession(session, new Command { RequestId = 3, ReleaseLock = new ReleaseLock { Name = "a", AcquireRequestId = 1 } }));
+        _peer.CatchUp();
+
+        Assert.Empty(_peer.PageOf(ticket).Session.Holdings);
+    }
+
     [Fact]
     public void Ended_or_unknown_session_returns_SessionNotFound()
     {
@@ -187,6 +254,21 @@ public sealed class ObserveTests
         _peer.CatchUp();
 
         Assert.Equal(session, _peer.PageOf(ticket).Session.SessionId);
+    }
+
+    private (long Session, WatchTicket Ticket) HoldAndWatch()
+    {
+        long session = _peer.CreateSession();
+        _peer.Commit(InSession(session, new Command { RequestId = 1, AcquireLock = new AcquireLock { Name = "a" } }));
+        _peer.CatchUp();
+        return (session, _peer.Submit(new Watch(Session(session, seen: session)) { SeenIndex = _peer.Group.AppliedIndex }));
+    }
+
+    private WatchTicket Continue(WatchTicket completed)
+    {
+        WatchPosition position = new(completed.Watch);
+        position.Advance(_peer.PageOf(completed));
+        return _peer.Submit(position.Next());
     }
 
     private static Command InSession(long session, Command command)

@@ -93,6 +93,7 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group, new
     {
         // Clear the fields that the server adds, because these tests compare only the request itself.
         command.Identity = null;
+        command.OverHttp = false;
         command.AuditAction = AuditAction.None;
         Proposed.Enqueue(command);
         if (Executing is not null)

@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Handles the server's notifications of forced releases and release requests. The client subscribes when a session
-/// acquires its first lock, and again on each new connection. Each notification contains the complete list of the
-/// session's locks, so a missed notification does no harm.
+/// Handles the server's notifications of ended grants, downgrades and release requests. The client subscribes when a
+/// session acquires its first lock, and again on each new connection. Each notification contains the complete list of
+/// the session's locks, so a missed notification does no harm.
 /// </summary>
 internal sealed partial class GrantManager
 {
@@ -48,7 +48,7 @@ internal sealed partial class GrantManager
     }
 
     /// <summary>
-    /// Checks a lock against the server's latest list of the session's locks, to detect a forced release or a release
+    /// Checks a lock against the server's latest list of the session's locks, to detect a loss or a release
     /// request. A newly granted lock is also checked, because the server might send no further list. For example, the
     /// list can arrive before the grant response, or a caller can reenter a lock whose release was already requested.
     /// </summary>
@@ -61,6 +61,8 @@ internal sealed partial class GrantManager
             [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => ReportedGrantMatcher.Find(reported.Holdings, holding, part))];
         if (found.Contains(null))
             LoseRevoked(holding);
+        else if (!holding.IsShared && Array.Exists(found, one => one!.Shared))
+            Lose(holding, "Another caller downgraded the lock.", isOverInLog: false);
         // If the caller has not received the lock yet, the client reports the release request later, when the caller
         // receives the lock.
         else if (holding is { IsReleaseRequested: false, Unmeasured: null } && Array.Find(found, one => one!.ReleaseRequested) is { } asked)

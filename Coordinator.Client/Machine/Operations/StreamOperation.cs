@@ -60,7 +60,7 @@ internal sealed class ElectionWatchOperation(string name) : StreamOperation
 }
 
 /// <summary>
-/// Streams the list of all locks that a session holds. The server sends the list whenever a lock is revoked or the
+/// Streams the list of all locks that a session holds. The server sends the list whenever a lock ends or the
 /// release of a lock is requested. The server also resends the list on each new connection, because the list is small
 /// and lets the client verify its own state.
 /// </summary>

@@ -22,6 +22,9 @@ internal sealed class ApplyEffects
     /// </summary>
     public List<HoldingEnded> HoldingsEnded { get; } = [];
 
+    /// <summary>The IDs of the sessions whose watches must report a grant's end or downgrade immediately.</summary>
+    internal List<long> SessionsNotified { get; } = [];
+
     /// <summary>The holders that were asked to release their grants.</summary>
     public List<ReleaseRequested> ReleasesRequested { get; } = [];
 
@@ -58,6 +61,7 @@ internal sealed class ApplyEffects
         WaitsEnded.Clear();
         SessionsEnded.Clear();
         HoldingsEnded.Clear();
+        SessionsNotified.Clear();
         ReleasesRequested.Clear();
         ElectionsChanged.Clear();
         JobsChanged.Clear();

@@ -62,7 +62,13 @@ internal sealed partial class CoordinationState
 
         long reportedMs = ReportedUnixMs(command, unixMs);
         NoteTimeOfDay(reportedMs);
-        var context = new EntryApplyContext(index, LogTimeUs, effects) { Level = FeatureLevel, UnixMs = UnixMs, Caller = CallerOf(command) };
+        var context = new EntryApplyContext(index, LogTimeUs, effects)
+        {
+            Level = FeatureLevel,
+            UnixMs = UnixMs,
+            Caller = CallerOf(command),
+            ClientSessionId = HolderNotifier.ClientSessionOf(command),
+        };
         SideEffectCounts before = SideEffectCounts.Of(effects);
 
         if (stampUs != 0)

@@ -18,6 +18,9 @@ internal readonly record struct EntryApplyContext(long Index, long LogTimeUs, Ap
     /// </summary>
     public Principal? Caller { get; init; }
 
+    /// <summary>The session whose own client sent the command, or 0. It affects only notifications.</summary>
+    public long ClientSessionId { get; init; }
+
     /// <summary>The author that changes of keys store, or <see langword="null"/> for none.</summary>
     public string? Author { get; init; }
 

@@ -87,8 +87,8 @@ internal sealed class PendingWatches(ReplicaOptions options)
         _auditNumber = state.Audit.NextNumber;
         foreach (ElectionChanged election in effects.ElectionsChanged)
             _index.ElectionChanged(election.Name);
-        foreach (HoldingEnded ended in effects.HoldingsEnded)
-            _index.SessionChanged(ended.SessionId);
+        foreach (long session in effects.SessionsNotified)
+            _index.SessionChanged(session);
         foreach (ReleaseRequested asked in effects.ReleasesRequested)
             _index.SessionChanged(asked.SessionId);
         foreach (EndedSession session in effects.SessionsEnded)

@@ -20,7 +20,7 @@ internal static class WatchPageBuilder
         {
             Watch.WatchOneofCase.Config => Events(state, watch.Config, ticket.NextRevision, ticket.Changes, maxBytes),
             Watch.WatchOneofCase.Election => Leader(state, watch.Election),
-            Watch.WatchOneofCase.Session => Notices(state, watch.Session),
+            Watch.WatchOneofCase.Session => Notices(state, watch.Session, watch.SeenIndex),
             Watch.WatchOneofCase.Audit => Records(state, watch.Audit.FromNumber, maxBytes),
             Watch.WatchOneofCase.Jobs => JobQueries.Changes(state, watch.Jobs, Math.Max(nowUs, state.LogTimeUs), maxBytes),
             _ => throw new InvalidOperationException($"The unknown watch {watch.WatchCase} passed validation."),
@@ -29,14 +29,18 @@ internal static class WatchPageBuilder
 
     /// <summary>
     /// Builds a progress notification. It contains no events, and states that everything up to the current revision,
-    /// log index or audit record has been reported.
+    /// log index or audit record has been reported. For a session, it lists the grants if any of them has changed.
     /// </summary>
     public static WatchPage Progress(CoordinationState state, WatchTicket ticket) => new()
     {
         NextRevision = ticket.Watch.Config is null ? 0 : state.Revision + 1,
         NextAuditNumber = ticket.Watch.Audit is null ? 0 : state.Audit.NextNumber,
         JobsIndex = ticket.Watch.Jobs is null ? 0 : state.AppliedIndex,
+        Session = FindChangedSession(state, ticket.Watch) is { } session ? Describe(session) : null,
     };
+
+    private static Session? FindChangedSession(CoordinationState state, Watch watch) =>
+        watch.Session is { } observe && state.Sessions.Find(observe.SessionId) is { } session && session.GrantChangeIndex > watch.SeenIndex ? session : null;
 
     private static WatchPage? Events(
         CoordinationState state, WatchConfig watch, long fromRevision, IReadOnlyList<ConfigChange>? noted, int maxBytes)
@@ -136,18 +140,23 @@ internal static class WatchPageBuilder
         return now.Equals(observe.Seen) ? null : new WatchPage { Election = now };
     }
 
-    private static WatchPage? Notices(CoordinationState state, ObserveSession observe)
+    private static WatchPage? Notices(CoordinationState state, ObserveSession observe, long seenIndex)
     {
         if (state.Sessions.Find(observe.SessionId) is not { } session)
             return new WatchPage { Error = ErrorCode.SessionNotFound, Message = ErrorText.Of(ErrorCode.SessionNotFound) };
-        if (session.NoticeIndex <= observe.SeenNotice)
-            return null;
 
+        bool hasNews = session.NoticeIndex > observe.SeenNotice || session.UnexpectedGrantChangeIndex > seenIndex;
+        return hasNews ? new WatchPage { Session = Describe(session) } : null;
+    }
+
+    private static SessionNotices Describe(Session session)
+    {
+        // The number must be the same on every replica, because a client ignores a list with a lower number.
         var notices = new SessionNotices { SessionId = session.Id, Notice = session.NoticeIndex };
         foreach (LockClaim claim in session.HoldingsInOrder())
             notices.Holdings.AddRange(claim.Parts.Select(Describe));
 
-        return new WatchPage { Session = notices };
+        return notices;
     }
 
     private static SessionHolding Describe(PerResourceLockClaim part) => new()
@@ -159,5 +168,6 @@ internal static class WatchPageBuilder
         RequestId = part.Claim.RequestId,
         ReleaseRequested = part.ReleaseRequest is not null,
         ReleaseReason = part.ReleaseRequest?.Reason ?? "",
+        Shared = part.Mode is LockMode.Shared or LockMode.Upgradeable,
     };
 }

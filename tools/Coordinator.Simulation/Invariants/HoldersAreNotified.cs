@@ -28,7 +28,8 @@ internal sealed class HoldersAreNotified(LockReferenceModel ledger) : Invariant
     }
 
     public override void HoldingLost(SimulatedLibraryApplication client, HeldGrant holding) => Require(
-        holding.Lifetime is not null || holding.ReleaseAt != TimeSpan.MaxValue || PartsOf(holding).Any(part => part is null),
+        holding.Lifetime is not null || holding.ReleaseAt != TimeSpan.MaxValue
+            || PartsOf(holding).Any(part => part is null || (part.IsShared && !holding.IsShared)),
         () => $"client {client.Number} was notified that {Describe(holding)} is lost, but still holds it");
 
     public override void ReleaseRequested(SimulatedLibraryApplication client, HeldGrant holding) => Require(

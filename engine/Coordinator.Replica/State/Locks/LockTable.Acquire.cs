@@ -253,10 +253,7 @@ internal sealed partial class LockTable
         upgrade.UpgradedFrom = shared.Claim.Token;
         upgrade.WasUpgradeable = shared.Mode == LockMode.Upgradeable;
         jobs.UpdateToken(part.Resource, shared.Claim.Token, context.Index);
-        if (context.Level >= FeatureLevels.TimesOfDay)
-            Ended.Add(shared, HoldingEnd.Upgraded, endedBy: "", context);
-
-        RemoveHolder(shared);
+        RemoveHolder(shared, HoldingEnd.Upgraded, endedBy: "", context);
     }
 
     /// <summary>

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Ends grants, whatever the cause, and frees their resources.</summary>
+/// <summary>Ends grants, whatever the cause, notifies their holders and frees their resources.</summary>
 internal sealed partial class LockTable
 {
     private void EndHolding(LockClaim claim, HoldingEnd end, in EntryApplyContext context)
@@ -19,11 +19,11 @@ internal sealed partial class LockTable
     private void EndPart(PerResourceLockClaim part, HoldingEnd end, in EntryApplyContext context, bool isFreeAtOnce = false, string endedBy = "")
     {
         LockClaim claim = part.Claim;
-        if (context.Level >= FeatureLevels.TimesOfDay)
-            Ended.Add(part, end, endedBy, context);
+        if (RevocationOf(end, isFreeAtOnce) is { } reason)
+            RecordRevocation(part, reason, context);
 
         jobs.End(part.Resource, claim.Token, result: null, context);
-        RemoveHolder(part);
+        RemoveHolder(part, end, endedBy, context);
         if (!isFreeAtOnce)
             _delays.ApplyMinimumHold(part, context);
         // If the lock was downgraded before its minimum hold time ended, a delay is still blocking it. End that delay,
@@ -44,8 +44,32 @@ internal sealed partial class LockTable
         }
     }
 
-    private void RemoveHolder(PerResourceLockClaim part)
+    /// <summary>Returns why a grant is revoked, or null if it was released or ends with its session.</summary>
+    private static HoldingEndReason? RevocationOf(HoldingEnd end, bool isFreeAtOnce) => end switch
     {
+        HoldingEnd.Forced => HoldingEndReason.Forced,
+        HoldingEnd.Revoked when isFreeAtOnce => HoldingEndReason.Forced,
+        HoldingEnd.MaxHold => HoldingEndReason.MaxHoldPassed,
+        HoldingEnd.LeaseExpired => HoldingEndReason.LeaseExpired,
+        _ => null,
+    };
+
+    /// <summary>Adds a revocation to the replicated state and to the effects that the state hash covers.</summary>
+    private static void RecordRevocation(PerResourceLockClaim part, HoldingEndReason reason, in EntryApplyContext context)
+    {
+        LockClaim claim = part.Claim;
+        NoteNotice(claim, context);
+        context.Effects.HoldingsEnded.Add(new HoldingEnded(
+            part.Resource.Kind, part.Resource.Name, claim.Id, claim.Session?.Id ?? 0, claim.RequestId, claim.Token, reason));
+    }
+
+    /// <summary>The only method that removes a holder, so that no grant ends without a notification.</summary>
+    private void RemoveHolder(PerResourceLockClaim part, HoldingEnd end, string endedBy, in EntryApplyContext context)
+    {
+        HolderNotifier.Notify(part, isVoluntary: end is HoldingEnd.Released or HoldingEnd.HandedOver or HoldingEnd.Upgraded, context);
+        if (context.Level >= FeatureLevels.TimesOfDay)
+            Ended.Add(part, end, endedBy, context);
+
         LockClaim claim = part.Claim;
         part.Resource.Holders.Remove(part.Place);
         part.Resource.PermitsHeld -= part.Permits;
@@ -71,12 +95,6 @@ internal sealed partial class LockTable
     {
         long nowUs = context.LogTimeUs;
         PerResourceLockClaim[] over = [.. claim.Parts.Where(part => claim.Lease is not null || EndOf(part) <= nowUs)];
-        foreach (PerResourceLockClaim part in over)
-        {
-            ReportHoldingEnded(
-                part, claim.Lease is null ? HoldingEndReason.MaxHoldPassed : HoldingEndReason.LeaseExpired, context);
-        }
-
         if (claim.Lease is not null)
             _delays.ApplyLockDelay(claim, context);
         foreach (PerResourceLockClaim part in over)

@@ -37,11 +37,8 @@ internal sealed partial class LockTable
     {
         foreach (PerResourceLockClaim part in claim.Parts.ToArray())
         {
-            if (CanHold(access, owner, part))
-                continue;
-
-            ReportHoldingEnded(part, HoldingEndReason.Forced, context);
-            EndPart(part, HoldingEnd.Revoked, context, isFreeAtOnce: true);
+            if (!CanHold(access, owner, part))
+                EndPart(part, HoldingEnd.Revoked, context, isFreeAtOnce: true);
         }
     }
 

@@ -50,6 +50,7 @@ internal sealed partial class LockTable
             return released;
         }
 
+        held.HasLostHold |= !HolderNotifier.IsSentByHolder(held, context);
         held.EndHold(acquire, prefersNameless: context.Level >= FeatureLevels.HoldsApart);
         if (IsLeftByAll(held, context))
         {
@@ -119,6 +120,7 @@ internal sealed partial class LockTable
     /// <summary>Makes a lock shared, or upgradeable if that was its mode before an upgrade.</summary>
     private void MakeShared(PerResourceLockClaim held, in EntryApplyContext context)
     {
+        HolderNotifier.Notify(held, isVoluntary: true, context);
         bool isUpgradeable = held.Claim.WasUpgradeable && !held.IsOwnOver;
         held.Mode = isUpgradeable ? LockMode.Upgradeable : LockMode.Shared;
         if (isUpgradeable)
@@ -197,6 +199,7 @@ internal sealed partial class LockTable
         PerResourceLockClaim first = claim.Parts[0];
         foreach (PerResourceLockClaim part in claim.Parts.Where(part => !part.IsOwnOver).ToArray())
         {
+            part.HasLostHold |= !HolderNotifier.IsSentByHolder(part, context);
             part.IsOwnOver = true;
             jobs.TakeBack(part.Resource, claim.Token, context);
             if (IsLeftByAll(part, context))
@@ -219,7 +222,6 @@ internal sealed partial class LockTable
         foreach (PerResourceLockClaim part in held)
         {
             audit.Add(RecordOf(force, part.Claim, caller, context));
-            ReportHoldingEnded(part, HoldingEndReason.Forced, context);
             EndPart(part, HoldingEnd.Forced, context, isFreeAtOnce: true, caller);
         }
 
@@ -368,6 +370,7 @@ internal sealed partial class LockTable
         if (!cancel.ReleaseIfGranted)
             return Entered(entered, cancel.RequestId);
 
+        entered.HasLostHold |= !HolderNotifier.IsSentByHolder(entered, context);
         entered.EndHold(cancel.RequestId, prefersNameless: false);
         bool isEnd = IsLeftByAll(entered, context);
         StoredCommandResult givenBack = StoredCommandResult.Cancelled(entered.Claim.Token) with { Holds = entered.Holds };

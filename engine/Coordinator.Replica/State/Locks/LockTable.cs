@@ -199,19 +199,6 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
         context.Effects.WaitsEnded.Add(new WaitEnded(claim.Id, session.Id, claim.RequestId, result.ToCommandResult()));
     }
 
-    private static void ReportHoldingEnded(PerResourceLockClaim part, HoldingEndReason reason, in EntryApplyContext context)
-    {
-        NoteNotice(part.Claim, context);
-        context.Effects.HoldingsEnded.Add(new HoldingEnded(
-            part.Resource.Kind,
-            part.Resource.Name,
-            part.Claim.Id,
-            part.Claim.Session?.Id ?? 0,
-            part.Claim.RequestId,
-            part.Claim.Token,
-            reason));
-    }
-
     private static void NoteNotice(LockClaim claim, in EntryApplyContext context)
     {
         if (claim.Session is { } session)

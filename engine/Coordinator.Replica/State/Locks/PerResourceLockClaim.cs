@@ -69,6 +69,12 @@ internal sealed class PerResourceLockClaim
     /// </summary>
     public bool IsNeededExclusive => (!IsOwnOver && !IsOwnShared) || (Reentries?.Exists(reentry => !reentry.IsShared) ?? false);
 
+    /// <summary>
+    /// Whether a third party might have released one of the reentrant acquisitions, so that the holder's own release
+    /// can end the grant earlier than the holder expects. The value is not replicated.
+    /// </summary>
+    public bool HasLostHold { get; set; }
+
     /// <summary>The pending request for the holder to release, if any.</summary>
     public PendingReleaseRequest? ReleaseRequest { get; set; }
 

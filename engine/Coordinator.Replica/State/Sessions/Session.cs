@@ -35,6 +35,15 @@ internal sealed class Session(long id) : ExpiringItem(id)
     /// </summary>
     public long NoticeIndex { get; set; } = id;
 
+    /// <summary>
+    /// The index of the latest log entry that might have ended or downgraded one of the session's grants. The value is
+    /// not replicated. After a snapshot is loaded, it is the snapshot's index.
+    /// </summary>
+    public long GrantChangeIndex { get; set; }
+
+    /// <summary>Like <see cref="GrantChangeIndex"/>, but without the changes that the session's client made.</summary>
+    public long UnexpectedGrantChangeIndex { get; set; }
+
     public RequestResultTable Requests { get; } = new();
 
     /// <summary>The session's waiting acquire requests, in log order.</summary>

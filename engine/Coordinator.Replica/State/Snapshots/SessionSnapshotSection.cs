@@ -84,6 +84,8 @@ internal static class SessionSnapshotSection
             Owner = AccessSnapshotSection.ReadPrincipal(state, reader),
             NoticeIndex = reader.Int64("a session's notice index", id, state.AppliedIndex),
             GrantTtlUs = state.FeatureLevel >= FeatureLevels.ProvisionalSessions ? ReadGrantTtl(reader, ttlUs) : 0,
+            GrantChangeIndex = state.AppliedIndex,
+            UnexpectedGrantChangeIndex = state.AppliedIndex,
         };
     }
 

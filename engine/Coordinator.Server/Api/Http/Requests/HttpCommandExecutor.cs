@@ -50,6 +50,7 @@ internal static class HttpCommandExecutor
     public static async Task<CommandAnswer?> ExecuteAsync(
         HttpContext context, ValidatingGateway gateway, Command command, RequestFields fields)
     {
+        command.OverHttp = command.SessionId != 0 || command.CreateSession is not null;
         Caller caller = ClientApiServiceResolver.CallerOf(context);
         CommandAnswer response = command.AcquireLock is { WaitUs: not 0 } ? await WaitAsync(context, gateway, command, fields, caller)
             : command.RequestId != 0 && SnapshotBacklogWaiter.AppliesTo(command) ? await WriteAsync(context, gateway, command, fields, caller)
