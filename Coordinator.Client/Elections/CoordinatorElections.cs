@@ -101,6 +101,62 @@ public class CoordinatorElections : CoordinatorHoldings
     public virtual IAsyncEnumerable<Leader?> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
         new InlineResumingEnumerable<Leader?>(LeadersAsync(name, cancellationToken));
 
+    /// <summary>Asks the leader to resign in favor of a waiting candidate, and waits until it has resigned.</summary>
+    /// <remarks>
+    /// The candidate moves to the front of the queue, and <see cref="HoldingHandle.ReleaseRequested"/> is canceled on
+    /// the leader's handle. The request stays in effect after the wait. To force the handover, call
+    /// <see cref="CoordinatorHoldings.ForceReleaseAsync"/> with the leader's fencing token. If the candidate leaves the
+    /// election first, the next candidate becomes the leader.
+    /// </remarks>
+    /// <param name="name">The name of the election.</param>
+    /// <param name="candidateSessionId">
+    /// The session ID of a waiter, as returned by <see cref="CoordinatorHoldings.DescribeAsync"/>.
+    /// </param>
+    /// <param name="wait">How long to wait for the resignation, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
+    /// <param name="fencingToken">The leader's fencing token, or <see langword="null"/> for any leader.</param>
+    /// <param name="cancellationToken">A token that cancels the wait. The request might still be delivered.</param>
+    /// <returns>Whether the leadership ended before the wait timed out.</returns>
+    /// <exception cref="CoordinatorException">
+    /// The request was rejected. The code is <see cref="ErrorCode.LockNotFound"/> if there is no such leader,
+    /// <see cref="ErrorCode.CandidateNotFound"/> if the session is not a waiting candidate, and
+    /// <see cref="ErrorCode.MemberNotUpgraded"/> below feature level 16.
+    /// </exception>
+    [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
+    public virtual async Task<bool> RequestHandOverAsync(
+        string name, long candidateSessionId, TimeSpan wait, long? fencingToken = null, CancellationToken cancellationToken = default)
+    {
+        AcquireRequestExecutor.CheckName(name);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(candidateSessionId);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(fencingToken ?? 1, nameof(fencingToken));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(wait, Limits.WaitMax);
+        if (wait != Timeout.InfiniteTimeSpan)
+            ArgumentOutOfRangeException.ThrowIfLessThan(wait, TimeSpan.Zero);
+
+        Command command = new() { RequestHandOver = new RequestHandOver { Name = name, Token = fencingToken ?? 0, ToSessionId = candidateSessionId } };
+        CommandResult requested = await Groups.ExecuteAsync(new WriteOperation(command), GroupRoutingKey.Of(name), cancellationToken).ConfigureAwait(false);
+        return await AwaitResignationAsync(name, requested.Token, wait, cancellationToken).ConfigureAwait(false);
+    }
+
+    private async Task<bool> AwaitResignationAsync(string name, long token, TimeSpan wait, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource timeout = new(wait, Groups.Clock.Time);
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        try
+        {
+            await foreach (Leader? leader in LeadersAsync(name, ended.Token).ConfigureAwait(false))
+            {
+                if (leader?.FencingToken != token)
+                    return true;
+            }
+
+            return false;
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+
     private async IAsyncEnumerable<Leader?> LeadersAsync(
         string name, [EnumeratorCancellation] CancellationToken cancellationToken)
     {

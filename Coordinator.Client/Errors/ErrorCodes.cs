@@ -165,6 +165,8 @@ public static class ErrorCodes
     public const ErrorCode LeaseNotFound = ErrorCode.LeaseNotFound;
     /// <summary>The session is not a waiting candidate in the election.</summary>
     public const ErrorCode CandidateNotFound = ErrorCode.CandidateNotFound;
+    /// <summary>The leader has not yet resigned as requested. Only the HTTP API returns this code.</summary>
+    public const ErrorCode HandOverPending = ErrorCode.HandOverPending;
     /// <summary>The group has reached its maximum number of leases.</summary>
     public const ErrorCode TooManyLeases = ErrorCode.TooManyLeases;
     /// <summary>

@@ -43,6 +43,7 @@ public sealed class GroupRulesTests
             new() { ReleaseLease = new ReleaseLease { Name = name } },
             new() { Proclaim = new Proclaim { Name = name } },
             new() { HandOver = new HandOver { Name = name } },
+            new() { RequestHandOver = new RequestHandOver { Name = name } },
             new() { PutConfig = new PutConfig { Key = name } },
             new() { DeleteConfig = new DeleteConfig { Key = name } },
             new() { RollBackConfig = new RollBackConfig { Prefix = $"{name}/" } },

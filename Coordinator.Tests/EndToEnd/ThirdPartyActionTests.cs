@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json;
 using Coordinator.Client;
+using Coordinator.Tests.Control;
 
 namespace Coordinator.Tests.EndToEnd;
 
@@ -36,6 +37,70 @@ public sealed class ThirdPartyActionTests(RunningSilo running)
 
         Assert.Equal(HttpStatusCode.OK, status);
         await CanceledAsync(grant.LostToken);
+    }
+
+    [Theory]
+    [InlineData("hand-over")]
+    [InlineData("request-hand-over")]
+    public async Task Successor_of_a_third_party_handover_starts_after_the_leader_has_resigned(string verb)
+    {
+        await using CoordinatorClient first = NewClient(), second = NewClient();
+        await using LeadershipHandle leadership = await first.Elections.CampaignAsync("third/e", "first", WaitTimeout);
+        (Task<LeadershipHandle> campaign, long candidate) = await QueueAsync(second);
+        object body = verb == "hand-over" ? new { sessionId = leadership.SessionId, toSessionId = candidate } : new { toSessionId = candidate };
+
+        Task<(HttpStatusCode Status, JsonElement Body)> handOver = PostAsync($"elections/third/e/{verb}", body);
+
+        await CanceledAsync(leadership.ReleaseRequested);
+        Assert.Equal(leadership.FencingToken, (await second.Elections.GetLeaderAsync("third/e"))!.FencingToken);
+        Assert.False(handOver.IsCompleted);
+        await leadership.ReleaseAsync();
+        await using LeadershipHandle successor = await campaign.WaitAsync(WaitTimeout);
+        Assert.True((await handOver).Body.GetProperty("released").GetBoolean());
+    }
+
+    [Fact]
+    public async Task Handover_times_out_if_the_leader_does_not_resign_and_can_then_be_forced()
+    {
+        await using CoordinatorClient first = NewClient(), second = NewClient();
+        await using LeadershipHandle leadership = await first.Elections.CampaignAsync("third/e", "first", WaitTimeout);
+        (Task<LeadershipHandle> campaign, long candidate) = await QueueAsync(second);
+
+        (HttpStatusCode status, JsonElement problem) = await PostAsync("elections/third/e/request-hand-over", new { toSessionId = candidate, waitSeconds = 1 });
+
+        Assert.Equal((HttpStatusCode.GatewayTimeout, "HandOverPending"), (status, problem.GetProperty("code").GetString()));
+        Assert.StartsWith("The leader did not resign within 1 s.", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.False(await second.Elections.RequestHandOverAsync("third/e", candidate, TimeSpan.FromMilliseconds(100)));
+        Assert.True(leadership.IsHeld);
+
+        await PostAsync("elections/third/e/force-release", new { token = leadership.FencingToken, reason = "stuck" });
+        await using LeadershipHandle successor = await campaign.WaitAsync(WaitTimeout);
+        await CanceledAsync(leadership.LostToken);
+    }
+
+    [Fact]
+    public async Task Coordctl_waits_for_the_resignation_and_explains_how_to_force_it()
+    {
+        await using CoordinatorClient first = NewClient(), second = NewClient();
+        await using LeadershipHandle leadership = await first.Elections.CampaignAsync("third/e", "first", WaitTimeout);
+        (Task<LeadershipHandle> campaign, long candidate) = await QueueAsync(second);
+        CoordctlRunner coordctl = new(running.Home.Address.ToString());
+
+        Task<CoordctlResult> completed = coordctl.AskAsync("hand-over", "third/e", "--to", $"{candidate}", "--wait", "2m");
+        await CanceledAsync(leadership.ReleaseRequested);
+        CoordctlResult pending = await coordctl.AskAsync("hand-over", "third/e", "--to", $"{candidate}", "--wait", "100ms");
+        await leadership.ReleaseAsync();
+
+        await using LeadershipHandle successor = await campaign.WaitAsync(WaitTimeout);
+        Assert.Equal((1, 0), (pending.Code, (await completed).Code));
+        Assert.Contains($"force-release third/e --kind election --token {leadership.FencingToken}", pending.Error, StringComparison.Ordinal);
+    }
+
+    private static async Task<(Task<LeadershipHandle> Campaign, long SessionId)> QueueAsync(CoordinatorClient candidate)
+    {
+        Task<LeadershipHandle> campaign = candidate.Elections.CampaignAsync("third/e", "candidate");
+        await UntilAsync(async () => await candidate.Elections.DescribeAsync("third/e") is { Waiters.Count: 1 });
+        return (campaign, candidate.SessionId!.Value);
     }
 
     private CoordinatorClient NewClient() =>

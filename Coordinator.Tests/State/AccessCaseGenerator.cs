@@ -53,6 +53,7 @@ internal sealed class AccessCaseGenerator(Random random)
             10 => new Command { Transaction = Transaction() },
             11 => new Command { RollBackConfig = new RollBackConfig { Prefix = Prefix(), Revision = 1 } },
             12 => new Command { ForceRelease = new ForceRelease { Kind = AnyHolding(), Name = Name() } },
+            13 when random.Next(2) == 0 => new Command { RequestHandOver = new RequestHandOver { Name = Name(), ToSessionId = things.OthersSession } },
             13 => new Command { RequestRelease = new RequestRelease { Kind = AnyHolding(), Name = Name() } },
             14 => new Command { SetSemaphoreLimit = new SetSemaphoreLimit { Name = Name(), Limit = random.Next(1, 5) } },
             15 => new Command { ReleaseLock = new ReleaseLock { Name = Name() } },
@@ -117,7 +118,7 @@ internal sealed class AccessCaseGenerator(Random random)
             or { HandOver: not null } or { CancelWait: not null } or { EndSession: not null } or { PutJob: not null };
         return isOnlyOfSession || command is { PutConfig: not null } or { DeleteConfig: not null } or { Transaction: not null }
             or { RollBackConfig: not null } or { CompactConfig: not null } or { ForceRelease: not null } or { RequestRelease: not null }
-            or { SetSemaphoreLimit: not null } or { ChangeJob: not null };
+            or { RequestHandOver: not null } or { SetSemaphoreLimit: not null } or { ChangeJob: not null };
     }
 
     private static Command Renew(AccessFixture things, string name) =>

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Raft;
 using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
@@ -89,6 +90,78 @@ public sealed class ElectionTests
 
         Assert.Equal(_a, _group.Info(HoldingKind.Election, "e")!.Holders[0].SessionId);
     }
+
+    [Fact]
+    public void A_requested_handover_takes_effect_only_when_the_leader_resigns()
+    {
+        long token = CampaignAll();
+
+        Assert.Equal(token, RequestHandOver(to: _c).Result.Token);
+
+        Assert.Equal(token, Assert.Single(_group.Effects.ReleasesRequested).Token);
+        Assert.Empty(_group.Effects.ElectionsChanged);
+        _group.Apply(new Command { SessionId = _a, ReleaseLock = new ReleaseLock { Kind = HoldingKind.Election, Name = "e" } });
+        Assert.Equal(_c, Assert.Single(_group.Effects.ElectionsChanged).LeaderSessionId);
+    }
+
+    [Fact]
+    public void The_candidate_of_the_latest_request_stays_first_in_a_snapshot()
+    {
+        CampaignAll();
+        long d = _group.Create();
+        Campaign(d, "host-d");
+
+        RequestHandOver(to: _c);
+        RequestHandOver(to: d);
+
+        Assert.Equal([d, _b, _c], CandidatesIn(_group));
+        Assert.Equal([d, _b, _c], CandidatesIn(_group.Copy()));
+    }
+
+    [Fact]
+    public void A_rejected_handover_request_changes_nothing()
+    {
+        StateGroup.IsRejected(RequestHandOver(to: _c), ErrorCode.LockNotFound);
+        long token = CampaignAll();
+
+        StateGroup.IsRejected(RequestHandOver(to: _c, token + 1), ErrorCode.LockNotFound);
+        StateGroup.IsRejected(RequestHandOver(to: _a), ErrorCode.CandidateNotFound);
+
+        Assert.Empty(_group.Effects.ReleasesRequested);
+        Assert.Equal([_b, _c], CandidatesIn(_group));
+    }
+
+    [Theory]
+    [InlineData(15, false, false)]
+    [InlineData(16, true, false)]
+    [InlineData(16, false, true)]
+    public void A_handover_over_HTTP_is_a_request_if_the_session_belongs_to_a_native_client(int level, bool isHttpSession, bool isRequest)
+    {
+        StateGroup group = new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level));
+        long leader = group.Apply(new Command { OverHttp = isHttpSession, CreateSession = new CreateSession { TtlUs = StateGroup.Second } }).Result.SessionId;
+        long candidate = group.Create();
+        foreach (long session in new[] { leader, candidate })
+            group.Acquire(session, new AcquireLock { Kind = HoldingKind.Election, Name = "e", WaitUs = StateGroup.Unbounded });
+
+        group = group.Copy();
+        ApplyResult result = group.Apply(new Command { SessionId = leader, OverHttp = true, HandOver = new HandOver { Name = "e", ToSessionId = candidate } });
+
+        Assert.Equal(isRequest ? Outcome.Done : Outcome.Released, result.Result.Outcome);
+        Assert.Equal(isRequest ? leader : candidate, group.Info(HoldingKind.Election, "e")!.Holders[0].SessionId);
+    }
+
+    private static IEnumerable<long> CandidatesIn(StateGroup group) => group.Info(HoldingKind.Election, "e")!.Waiters.Select(waiter => waiter.SessionId);
+
+    private long CampaignAll()
+    {
+        long token = Campaign(_a, "host-a").Result.Token;
+        Campaign(_b, "host-b");
+        Campaign(_c, "host-c");
+        return token;
+    }
+
+    private ApplyResult RequestHandOver(long to, long token = 0) =>
+        _group.Apply(new Command { RequestHandOver = new RequestHandOver { Name = "e", Token = token, ToSessionId = to } });
 
     private ApplyResult Campaign(long session, string value) => _group.Acquire(
         session,

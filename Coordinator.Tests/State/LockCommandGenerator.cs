@@ -38,6 +38,9 @@ internal sealed class LockCommandGenerator(Random random)
             case < 89:
                 command.Proclaim = new Proclaim { Name = Name(), Token = SomeToken(), Value = $"v{random.Next(9)}" };
                 break;
+            case < 92:
+                command.RequestHandOver = new RequestHandOver { Name = Name(), Token = SomeToken(), ToSessionId = otherSession };
+                break;
             case < 96:
                 command.HandOver = new HandOver { Name = Name(), Token = SomeToken(), ToSessionId = otherSession };
                 break;

@@ -48,6 +48,7 @@ internal sealed partial class ReferenceModel
         Command.OperationOneofCase.ReleaseLease => ReleaseLease(command.ReleaseLease),
         Command.OperationOneofCase.ForceRelease => ForceRelease(command.ForceRelease),
         Command.OperationOneofCase.RequestRelease => RequestRelease(command.RequestRelease),
+        Command.OperationOneofCase.RequestHandOver => RequestHandOver(command.RequestHandOver),
         Command.OperationOneofCase.SetSemaphoreLimit => SetLimit(command.SetSemaphoreLimit),
         _ => null,
     };
@@ -63,6 +64,7 @@ internal sealed partial class ReferenceModel
         Command.OperationOneofCase.SetSemaphoreLimit => $"limit {command.SetSemaphoreLimit.Name}",
         Command.OperationOneofCase.Proclaim => $"proclaim {command.Proclaim.Name}",
         Command.OperationOneofCase.HandOver => $"hand over {command.HandOver.Name}",
+        Command.OperationOneofCase.RequestHandOver => $"request handover {command.RequestHandOver.Name}",
         _ => $"{command.OperationCase}",
     };
 
@@ -300,11 +302,30 @@ internal sealed partial class ReferenceModel
     {
         if (Leading(session, handOver.Name, handOver.Token) is not { } leader)
             return ComparedResult.Rejected(ErrorCode.LockNotHeld);
-        if (Array.Find(LineOf(HoldingKind.Election, handOver.Name), c => c.Session!.Id == handOver.ToSessionId) is not { } heir)
+        if (!ChooseHeir(handOver.Name, handOver.ToSessionId))
             return ComparedResult.Rejected(ErrorCode.CandidateNotFound);
-        heir.IsHeir = true;
         EndAll(leader);
         return new ComparedResult(ErrorCode.Ok, Outcome.Released, leader.Token);
+    }
+
+    private ComparedResult RequestHandOver(RequestHandOver request)
+    {
+        if (Holders(HoldingKind.Election, request.Name, request.Token).ToArray() is not [var (leader, _)])
+            return ComparedResult.Rejected(ErrorCode.LockNotFound);
+        if (!ChooseHeir(request.Name, request.ToSessionId))
+            return ComparedResult.Rejected(ErrorCode.CandidateNotFound);
+        RequestRelease(new RequestRelease { Kind = HoldingKind.Election, Name = request.Name, Reason = "A handover to another candidate was requested." });
+        return new ComparedResult(ErrorCode.Ok, Outcome.Done, leader.Token);
+    }
+
+    private bool ChooseHeir(string election, long sessionId)
+    {
+        ModelClaim[] candidates = LineOf(HoldingKind.Election, election);
+        if (Array.Find(candidates, c => c.Session!.Id == sessionId) is not { } heir)
+            return false;
+        foreach (ModelClaim candidate in candidates)
+            candidate.IsHeir = candidate == heir;
+        return true;
     }
 
     private ComparedResult AcquireLease(AcquireLease acquire)

@@ -55,6 +55,7 @@ internal sealed class ReferencePermissions(AccessPolicy asked, AccessFixture thi
         { RenewLease: { } lease } => CanHold(who, HoldingKind.Lease, lease.Name),
         { ReleaseLease: { } lease } => CanHold(who, HoldingKind.Lease, lease.Name),
         { RequestRelease: { } request } => CanHold(who, request.Kind, request.Name),
+        { RequestHandOver: { } handOver } => CanHold(who, HoldingKind.Election, handOver.Name),
         { ForceRelease: { } force } => _policy.Allows(who, Permission.Force, force.Kind, force.Name),
         { SetSemaphoreLimit: { } set } => _policy.Allows(who, Permission.Force, AccessKind.Semaphore, set.Name),
         { PutJob: { } put } => CanHold(who, HoldingKind.Lock, put.Name),

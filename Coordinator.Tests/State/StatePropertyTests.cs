@@ -30,7 +30,7 @@ public sealed class StatePropertyTests
     private static readonly string[] Reached =
     [
         "grant Lock", "grant Shared", "grant Upgradeable", "grant Upgrade", "grant Semaphore", "grant Election", "grant Lease", "grant of several",
-        "DowngradeLock Done", "Proclaim Done", "HandOver Released", "RenewLease Done", "ReleaseLease Released",
+        "DowngradeLock Done", "Proclaim Done", "HandOver Released", "RequestHandOver Done", "RenewLease Done", "ReleaseLease Released",
         "ForceRelease Done", "RequestRelease Done", "SetSemaphoreLimit Done", "MaxHoldPassed", "LeaseExpired", "Forced",
         "LimitMismatch", "UpgradeInProgress", "DeadlockDetected", "LeaseNotFound", "CandidateNotFound", "TooManyLeases",
         "TooManyReentries", "TooManyWaiters", "TooManyHoldings", "LockNotAcquired", "LockAlreadyHeld",

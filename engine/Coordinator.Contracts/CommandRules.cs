@@ -70,6 +70,7 @@ internal static partial class CommandRules
             Command.OperationOneofCase.DowngradeLock => InSession(command) ?? LockCommandRules.Check(command.DowngradeLock),
             Command.OperationOneofCase.ForceRelease => LockCommandRules.Check(command.ForceRelease),
             Command.OperationOneofCase.RequestRelease => LockCommandRules.Check(command.RequestRelease),
+            Command.OperationOneofCase.RequestHandOver => LockCommandRules.Check(command.RequestHandOver),
             Command.OperationOneofCase.SetSemaphoreLimit => LockCommandRules.Check(command.SetSemaphoreLimit),
             Command.OperationOneofCase.AcquireLease => OutsideSession(command) ?? LockCommandRules.Check(command.AcquireLease),
             Command.OperationOneofCase.RenewLease => OutsideSession(command)

@@ -55,6 +55,7 @@ internal static class ErrorText
             "Waiting would cause a deadlock between sessions. Release a lock first.",
         ErrorCode.LeaseNotFound => "The lease was released, has expired or does not exist.",
         ErrorCode.CandidateNotFound => "The specified session is not a candidate in the election.",
+        ErrorCode.HandOverPending => "The leader was asked to resign, but has not resigned yet.",
         ErrorCode.TooManyLeases => "The group has reached the maximum number of leases.",
         ErrorCode.HoldingAmbiguous => "The session holds several matching grants with different permit counts. Specify the number of permits.",
         ErrorCode.TooManyReentries => "The session has reached the maximum number of times that it can reenter the lock.",

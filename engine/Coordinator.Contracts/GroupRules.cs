@@ -110,6 +110,7 @@ internal static class GroupRules
         Command.OperationOneofCase.DowngradeLock => command.DowngradeLock.Name,
         Command.OperationOneofCase.ForceRelease => command.ForceRelease.Name,
         Command.OperationOneofCase.RequestRelease => command.RequestRelease.Name,
+        Command.OperationOneofCase.RequestHandOver => command.RequestHandOver.Name,
         Command.OperationOneofCase.SetSemaphoreLimit => command.SetSemaphoreLimit.Name,
         Command.OperationOneofCase.AcquireLease => command.AcquireLease.Name,
         Command.OperationOneofCase.RenewLease => command.RenewLease.Name,

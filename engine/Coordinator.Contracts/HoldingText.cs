@@ -50,6 +50,7 @@ internal static class HoldingText
         Command.OperationOneofCase.DowngradeLock => Of(code, HoldingKind.Lock, isShared: true),
         Command.OperationOneofCase.ForceRelease => Of(code, command.ForceRelease.Kind),
         Command.OperationOneofCase.RequestRelease => Of(code, command.RequestRelease.Kind),
+        Command.OperationOneofCase.RequestHandOver => Of(code, HoldingKind.Election),
         Command.OperationOneofCase.SetSemaphoreLimit => Of(code, HoldingKind.Semaphore),
         Command.OperationOneofCase.AcquireLease => Of(code, HoldingKind.Lease),
         Command.OperationOneofCase.Proclaim or Command.OperationOneofCase.HandOver => Of(code, HoldingKind.Election),

@@ -54,10 +54,13 @@ internal static class LockCommandRules
     public static (ErrorCode, string)? Check(Proclaim proclaim) =>
         CheckHolding(HoldingKind.Election, proclaim.Name, proclaim.Token) ?? CheckLabel("value", proclaim.Value);
 
-    public static (ErrorCode, string)? Check(HandOver handOver) =>
-        handOver.ToSessionId <= 0
-            ? Invalid($"{handOver.ToSessionId} is not a valid session ID. A handover must specify the target session.")
-            : CheckHolding(HoldingKind.Election, handOver.Name, handOver.Token);
+    public static (ErrorCode, string)? Check(HandOver handOver) => CheckHandOver(handOver.Name, handOver.Token, handOver.ToSessionId);
+
+    public static (ErrorCode, string)? Check(RequestHandOver request) => CheckHandOver(request.Name, request.Token, request.ToSessionId);
+
+    private static (ErrorCode, string)? CheckHandOver(string name, long token, long toSessionId) => toSessionId <= 0
+        ? Invalid($"{toSessionId} is not a valid session ID. A handover must specify the target session.")
+        : CheckHolding(HoldingKind.Election, name, token);
 
     public static (ErrorCode, string)? Check(AcquireLease acquire)
     {

@@ -90,6 +90,7 @@ internal static class AccessMatrix
         ["POST /v1/elections/{name}/resign"] = OwnSession,
         ["POST /v1/elections/{name}/proclaim"] = OwnSession,
         ["POST /v1/elections/{name}/hand-over"] = OwnSession,
+        ["POST /v1/elections/{name}/request-hand-over"] = Hold,
         ["POST /v1/elections/{name}/force-release"] = Force,
         ["POST /v1/elections/{name}/request-release"] = Hold,
 
@@ -198,6 +199,7 @@ internal static class AccessMatrix
         (to => InSession(to, new() { DowngradeLock = new DowngradeLock { Name = to.Name } }), OwnSession),
         (to => new Command { ForceRelease = new ForceRelease { Name = to.Name } }, Force),
         (to => new Command { RequestRelease = new RequestRelease { Name = to.Name } }, Hold),
+        (to => new Command { RequestHandOver = new RequestHandOver { Name = to.Name, ToSessionId = 1 } }, Hold),
         (to => new Command { AcquireLease = new AcquireLease { Name = $"{to.Name}/new", TtlUs = 1_000_000 } }, Hold),
         (to => new Command { RenewLease = new RenewLease { Name = to.Name, LeaseId = to.LeaseId } }, Hold),
         (to => new Command { ReleaseLease = new ReleaseLease { Name = to.Name, LeaseId = to.LeaseId } }, Hold),

@@ -54,6 +54,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         ILocator dialog = page.GetByRole(AriaRole.Dialog);
         await Expect(dialog).ToContainTextAsync("orders/42 is held by worker-2");
         await Expect(dialog).ToContainTextAsync("api-1 is next in the queue");
+        await Expect(dialog).ToContainTextAsync("The holder can still be working");
         await dialog.GetByLabel("Reason").FillAsync("it hangs");
         await dialog.GetByRole(AriaRole.Button, new() { Name = "Force release" }).ClickAsync();
         await Expect(page.Locator(".answer")).ToContainTextAsync("api-1");
@@ -61,6 +62,23 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
 
         await GoAsync(page, "#/log/forced");
         await Expect(page.GetByRole(AriaRole.Table)).ToContainTextAsync("it hangs");
+    }
+
+    [ChromiumFact]
+    public async Task A_handover_keeps_an_unresponsive_leader_until_the_operator_forces_it()
+    {
+        foreach (string instance in new[] { "worker-1", "worker-2", "worker-3" })
+            await WaitAsync(await CreateAsync(instance), new AcquireLock { Kind = HoldingKind.Election, Name = "reports" });
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/election/reports"));
+        ILocator dialog = page.GetByRole(AriaRole.Dialog);
+
+        await page.GetByRole(AriaRole.Button, new() { Name = "Make leader…" }).Last.ClickAsync();
+        await dialog.GetByRole(AriaRole.Button, new() { Name = "Hand over" }).ClickAsync();
+
+        await Expect(dialog).ToContainTextAsync("The leader did not resign within 10 s", new() { Timeout = 30_000 });
+        await Expect(page.Locator(".answer")).ToContainTextAsync("worker-1");
+        await dialog.GetByRole(AriaRole.Button, new() { Name = "Force handover" }).ClickAsync();
+        await Expect(page.Locator(".answer")).ToContainTextAsync("worker-3");
     }
 
     [ChromiumFact]

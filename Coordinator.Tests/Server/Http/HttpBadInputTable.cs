@@ -115,6 +115,8 @@ internal static class HttpBadInputTable
         ["POST /v1/elections/{name}/proclaim"] = new("""{"sessionId":"7"}""", [.. InSession, Count("token"), Label("value")]),
         ["POST /v1/elections/{name}/hand-over"] =
             new("""{"sessionId":"7","toSessionId":"8"}""", [.. InSession, Count("token"), Id("toSessionId", required: true)]),
+        ["POST /v1/elections/{name}/request-hand-over"] = new("""{"toSessionId":"8","waitSeconds":0}""",
+            [.. PerhapsInSession, Count("token"), Id("toSessionId", required: true), Seconds("waitSeconds", ErrorCode.InvalidWait, 86400)]),
         ["POST /v1/elections/{name}/force-release"] = Forced,
         ["POST /v1/elections/{name}/request-release"] = Forced,
 

@@ -36,6 +36,7 @@ public sealed class WireBadInputTests : IAsyncLifetime
         new() { ReleaseLease = new ReleaseLease { Name = "a", LeaseId = -1 } },
         new() { SessionId = 7, Proclaim = new Proclaim { Name = ".." } },
         new() { SessionId = 7, HandOver = new HandOver { Name = "a" } },
+        new() { RequestHandOver = new RequestHandOver { Name = "a" } },
         new() { PutAccessPolicy = new PutAccessPolicy() },
         new() { CreateAccessToken = new CreateAccessToken { Identity = "a" } },
         new() { EndAccessToken = new EndAccessToken() },

@@ -312,6 +312,8 @@ internal sealed partial class CoordinationState
                 return ForceRelease(command, context).ToApplyResult();
             case Command.OperationOneofCase.RequestRelease:
                 return Holdings.RequestReleaseOrReportLoss(command.RequestRelease, sessionId: 0, context).ToApplyResult();
+            case Command.OperationOneofCase.RequestHandOver:
+                return Holdings.RequestHandOver(command.RequestHandOver, context).ToApplyResult();
             case Command.OperationOneofCase.SetSemaphoreLimit:
                 return SetLimit(command, context).ToApplyResult();
             case Command.OperationOneofCase.ChangeJob:
@@ -446,6 +448,8 @@ internal sealed partial class CoordinationState
                 return ForceRelease(command, context);
             case Command.OperationOneofCase.RequestRelease:
                 return Holdings.RequestReleaseOrReportLoss(command.RequestRelease, session.Id, context);
+            case Command.OperationOneofCase.RequestHandOver:
+                return Holdings.RequestHandOver(command.RequestHandOver, context);
             case Command.OperationOneofCase.SetSemaphoreLimit:
                 return SetLimit(command, context);
             case Command.OperationOneofCase.PutJob when command.PutJob.Unregister:
@@ -459,7 +463,7 @@ internal sealed partial class CoordinationState
             case Command.OperationOneofCase.Proclaim:
                 return Holdings.Proclaim(session, command.Proclaim);
             case Command.OperationOneofCase.HandOver:
-                return Holdings.HandOver(session, command.HandOver, context);
+                return Holdings.HandOver(session, command.HandOver, isByThirdParty: session.IsNative && command.OverHttp, context);
             case var operation when ConfigCommands.Knows(operation):
                 return Configure(command, session, context);
             default:

@@ -220,6 +220,12 @@ internal static class FeatureLevels
     internal const int CompressedSnapshots = 14;
 
     /// <summary>
+    /// The level from which a third party can request a handover. An election's queue can then start with any
+    /// candidate, and a session records whether it belongs to a native client.
+    /// </summary>
+    internal const int HandOverRequests = 16;
+
+    /// <summary>
     /// The lowest level at which this version serves requests. Replicas still apply all lower levels, because an old
     /// log must replay to the same state.
     /// </summary>
@@ -248,6 +254,7 @@ internal static class FeatureLevels
         Command.OperationOneofCase.EndHoldBack => HoldBackEnds,
         Command.OperationOneofCase.ExpireSession => ExpiryOnExit,
         Command.OperationOneofCase.ReportClocks => GracePeriodCredit,
+        Command.OperationOneofCase.RequestHandOver => HandOverRequests,
         _ => First,
     };
 

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Replica.State;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
 
@@ -21,13 +22,18 @@ internal sealed class LockRequestGenerator(SimulatedWorld world, int client, Prn
         _ => new GetLock { Kind = HoldingKind.Lease, Name = Numbered("lease") },
     };
 
-    /// <summary>Creates a command that forces or requests the release of a resource.</summary>
+    /// <summary>Creates a command that forces or requests the release of a resource, or requests a handover.</summary>
     public Command CreateIntervention()
     {
         GetLock target = Any();
-        return random.Chance(0.5)
-            ? new Command { ForceRelease = new ForceRelease { Kind = target.Kind, Name = target.Name, Reason = $"c{client}" } }
-            : new Command { RequestRelease = new RequestRelease { Kind = target.Kind, Name = target.Name, Reason = $"c{client}" } };
+        if (random.Chance(0.5))
+            return new Command { ForceRelease = new ForceRelease { Kind = target.Kind, Name = target.Name, Reason = $"c{client}" } };
+
+        bool canHandOver = target.Kind == HoldingKind.Election && world.Invariants.Ledger.Level >= FeatureLevels.HandOverRequests;
+        if (canHandOver && world.Invariants.Ledger.View(target.Kind, target.Name).Waiting is [.., var last])
+            return new Command { RequestHandOver = new RequestHandOver { Name = target.Name, ToSessionId = last.SessionId } };
+
+        return new Command { RequestRelease = new RequestRelease { Kind = target.Kind, Name = target.Name, Reason = $"c{client}" } };
     }
 
     /// <summary>Picks a candidate from an election's queue, as a client could after reading that queue.</summary>

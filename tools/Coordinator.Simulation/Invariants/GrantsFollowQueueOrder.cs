@@ -13,7 +13,7 @@ internal sealed class GrantsFollowQueueOrder(LockReferenceModel ledger) : Invari
 
     public override void Granting(long index, AcquireRequestModel claim)
     {
-        if (claim.IsUpgrade || claim.View.SuccessorSessionId == claim.SessionId)
+        if (claim.IsUpgrade)
             return;
         AcquireRequestModel? passed = claim.View.Waiting
             .TakeWhile(ahead => ahead.WaitIndex != claim.WaitIndex && !IsBlockedBy(ahead, claim.SessionId))

@@ -77,8 +77,13 @@ internal sealed partial class LockReferenceModel
                 foreach (AcquireRequestModel claim in semaphore.Holders.Concat(semaphore.Waiting))
                     claim.Limit = command.SetSemaphoreLimit.Limit;
                 break;
+            case Command.OperationOneofCase.RequestHandOver when result.Error == ErrorCode.Ok:
+                LockResourceModel election = View(HoldingKind.Election, command.RequestHandOver.Name);
+                election.MoveToFront(command.RequestHandOver.ToSessionId);
+                election.Holders.Single().IsReleaseRequested = true;
+                break;
             case Command.OperationOneofCase.HandOver when result.Outcome == Outcome.Released:
-                View(HoldingKind.Election, command.HandOver.Name).SuccessorSessionId = command.HandOver.ToSessionId;
+                View(HoldingKind.Election, command.HandOver.Name).MoveToFront(command.HandOver.ToSessionId);
                 Release(HeldBy(command, HoldingKind.Election, command.HandOver.Name, result.Token).First());
                 break;
             case Command.OperationOneofCase.AcquireLease when result.Outcome == Outcome.Granted:

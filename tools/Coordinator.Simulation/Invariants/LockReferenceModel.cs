@@ -100,8 +100,6 @@ internal sealed partial class LockReferenceModel
             if (ended.Result.Outcome == Outcome.Granted)
                 EndWait(ended);
         }
-        foreach (LockResourceModel view in _views.Values)
-            view.SuccessorSessionId = 0;
     }
 
     private void EndSession(EndedSession ended)

@@ -26,10 +26,9 @@ internal sealed class LockResourceModel(HoldingKind kind, string name)
     /// <summary>The log time until which a lock delay or a minimum hold time blocks the resource.</summary>
     public long BlockedUntilUs { get; set; }
 
-    /// <summary>
-    /// The session that received leadership through a handover in the current log entry, or 0 if there was no handover.
-    /// </summary>
-    public long SuccessorSessionId { get; set; }
+    /// <summary>Puts the candidate of a handover first, and the other candidates in log order.</summary>
+    public void MoveToFront(long sessionId) =>
+        Waiting.Sort((x, y) => (x.SessionId != sessionId, x.WaitIndex).CompareTo((y.SessionId != sessionId, y.WaitIndex)));
 
     public override string ToString() => $"{Kind} {Name}";
 

@@ -116,6 +116,7 @@ internal static class PermissionChecker
         Command.OperationOneofCase.RenewLease => CanHold(access, who, HoldingKind.Lease, command.RenewLease.Name),
         Command.OperationOneofCase.ReleaseLease => CanHold(access, who, HoldingKind.Lease, command.ReleaseLease.Name),
         Command.OperationOneofCase.RequestRelease => CanHold(access, who, command.RequestRelease.Kind, command.RequestRelease.Name),
+        Command.OperationOneofCase.RequestHandOver => CanHold(access, who, HoldingKind.Election, command.RequestHandOver.Name),
         Command.OperationOneofCase.ForceRelease =>
             access.Allows(who, Permission.Force, command.ForceRelease.Kind, command.ForceRelease.Name),
         Command.OperationOneofCase.SetSemaphoreLimit =>

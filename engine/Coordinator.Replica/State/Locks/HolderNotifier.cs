@@ -10,7 +10,7 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal static class HolderNotifier
 {
-    /// <summary>Returns the session whose own client sent a command, or 0 if the sender might be a third party.</summary>
+    /// <summary>Returns the session whose own client sent a command, or 0 if a third party might have.</summary>
     public static long ClientSessionOf(Command? command) => command is { RequestId: not 0, OverHttp: false } ? command.SessionId : 0;
 
     /// <summary>Returns whether the holder's own client sent the command that is being applied.</summary>

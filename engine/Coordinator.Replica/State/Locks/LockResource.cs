@@ -21,7 +21,7 @@ internal sealed class LockResource(HoldingKind kind, string name)
     /// <summary>The holders, ordered by ascending token.</summary>
     public LinkedList<PerResourceLockClaim> Holders { get; } = new();
 
-    /// <summary>The waiters in log order, except that an upgrade is first.</summary>
+    /// <summary>The waiters in log order, except that an upgrade or the candidate of a handover is first.</summary>
     public LinkedList<PerResourceLockClaim> Queue { get; } = new();
 
     /// <summary>The number of claims in <see cref="Queue"/> that have a <see cref="LockClaim.Reservation"/>.</summary>

@@ -20,6 +20,7 @@ internal readonly record struct RequestFingerprint(Command.OperationOneofCase Ki
         Command.OperationOneofCase.DowngradeLock => Of(command, HoldingKind.Lock, command.DowngradeLock.Name),
         Command.OperationOneofCase.ForceRelease => Of(command, command.ForceRelease.Kind, command.ForceRelease.Name),
         Command.OperationOneofCase.RequestRelease => Of(command, command.RequestRelease.Kind, command.RequestRelease.Name),
+        Command.OperationOneofCase.RequestHandOver => Of(command, HoldingKind.Election, command.RequestHandOver.Name),
         Command.OperationOneofCase.SetSemaphoreLimit => Of(command, HoldingKind.Semaphore, command.SetSemaphoreLimit.Name),
         Command.OperationOneofCase.Proclaim => Of(command, HoldingKind.Election, command.Proclaim.Name),
         Command.OperationOneofCase.HandOver => Of(command, HoldingKind.Election, command.HandOver.Name),

@@ -30,6 +30,12 @@ internal sealed class Session(long id) : ExpiringItem(id)
     public required long CreatedUs { get; init; }
 
     /// <summary>
+    /// Whether the session is known to belong to a client that does not use the HTTP API. An HTTP request in such a
+    /// session comes from a third party. Always false for a session that was created below feature level 16.
+    /// </summary>
+    public bool IsNative { get; init; }
+
+    /// <summary>
     /// The index of the latest log entry that revoked one of the session's grants or requested the release of one. The
     /// session must be notified of such entries. If there was no such entry, the value equals the session's ID.
     /// </summary>

@@ -58,6 +58,7 @@ internal sealed class SessionTable(StateSettings settings, DeadlineHeap due, Quo
             Metadata = create.Metadata,
             Owner = owner,
             CreatedUs = context.LogTimeUs,
+            IsNative = context.Level >= FeatureLevels.HandOverRequests && !command.OverHttp,
             DueUs = EntryApplyContext.After(context.LogTimeUs, ttlUs),
         };
         Add(session);

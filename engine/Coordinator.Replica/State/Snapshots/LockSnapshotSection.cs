@@ -5,6 +5,7 @@ namespace Coordinator.Replica.State;
 /// <summary>
 /// Reads and writes the third snapshot section. It contains the resources, ordered by kind and name, and then the
 /// granted and waiting acquire requests (claims) in log order. The queues and holder lists are rebuilt from the claims.
+/// From feature level 16, the section ends with the first candidate of each election that has several.
 /// </summary>
 internal static class LockSnapshotSection
 {
@@ -28,6 +29,8 @@ internal static class LockSnapshotSection
         writer.Int32(claims.Count);
         foreach (LockClaim claim in claims)
             LockClaimSerializer.Write(claim, state.FeatureLevel, writer);
+        if (state.FeatureLevel >= FeatureLevels.HandOverRequests)
+            WriteFirstCandidates(state, writer);
     }
 
     public static void Read(CoordinationState state, SnapshotReader reader)
@@ -54,7 +57,39 @@ internal static class LockSnapshotSection
             held.Sort((x, y) => x.Token != y.Token ? x.Token.CompareTo(y.Token) : x.Id.CompareTo(y.Id));
         foreach (LockClaim claim in held)
             RestoreHolding(state, reader, claim);
+        if (state.FeatureLevel >= FeatureLevels.HandOverRequests)
+            ReadFirstCandidates(state, reader);
         SnapshotConsistencyCheck.Check(state, reader);
+    }
+
+    private static List<LockResource> ContestedElections(CoordinationState state)
+    {
+        var contested = new List<LockResource>();
+        foreach (LockResource election in state.Holdings.Of(HoldingKind.Election).All())
+        {
+            if (election.Queue.Count > 1)
+                contested.Add(election);
+        }
+
+        return contested;
+    }
+
+    private static void WriteFirstCandidates(CoordinationState state, SnapshotWriter writer)
+    {
+        foreach (LockResource election in ContestedElections(state))
+            writer.Int64(election.Queue.First!.Value.Claim.Id);
+    }
+
+    private static void ReadFirstCandidates(CoordinationState state, SnapshotReader reader)
+    {
+        foreach (LockResource election in ContestedElections(state))
+        {
+            long id = reader.Int64("the log index of an election's first candidate", 1, state.AppliedIndex);
+            if (election.Queue.FirstOrDefault(candidate => candidate.Claim.Id == id) is { } first)
+                LockTable.MoveToFront(first);
+            else
+                reader.Fail($"the claim of entry {id} is not a candidate in election '{election.Name}'.");
+        }
     }
 
     private static void ReadResources(CoordinationState state, SnapshotReader reader, HoldingKind kind)

@@ -20,6 +20,8 @@ internal static class SessionSnapshotSection
         writer.Int64(session.NoticeIndex);
         if (level >= FeatureLevels.ProvisionalSessions)
             writer.Int64(session.GrantTtlUs);
+        if (level >= FeatureLevels.HandOverRequests)
+            writer.Flag(session.IsNative);
         writer.Int64(session.Requests.AnsweredBelow);
         writer.Int32(session.Requests.Count);
     }
@@ -84,6 +86,7 @@ internal static class SessionSnapshotSection
             Owner = AccessSnapshotSection.ReadPrincipal(state, reader),
             NoticeIndex = reader.Int64("a session's notice index", id, state.AppliedIndex),
             GrantTtlUs = state.FeatureLevel >= FeatureLevels.ProvisionalSessions ? ReadGrantTtl(reader, ttlUs) : 0,
+            IsNative = state.FeatureLevel >= FeatureLevels.HandOverRequests && reader.Flag("whether a session is native"),
             GrantChangeIndex = state.AppliedIndex,
             UnexpectedGrantChangeIndex = state.AppliedIndex,
         };

@@ -32,6 +32,7 @@ internal static class PermissionDeniedMessageBuilder
         Command.OperationOneofCase.RenewLease => Right(Permission.Hold, HoldingKind.Lease, command.RenewLease.Name),
         Command.OperationOneofCase.ReleaseLease => Right(Permission.Hold, HoldingKind.Lease, command.ReleaseLease.Name),
         Command.OperationOneofCase.RequestRelease => Right(Permission.Hold, command.RequestRelease.Kind, command.RequestRelease.Name),
+        Command.OperationOneofCase.RequestHandOver => Right(Permission.Hold, HoldingKind.Election, command.RequestHandOver.Name),
         Command.OperationOneofCase.ForceRelease => Right(Permission.Force, command.ForceRelease.Kind, command.ForceRelease.Name),
         Command.OperationOneofCase.SetSemaphoreLimit => Right(Permission.Force, HoldingKind.Semaphore, command.SetSemaphoreLimit.Name),
         Command.OperationOneofCase.PutJob => Right(Permission.Hold, HoldingKind.Lock, command.PutJob.Name),

@@ -71,9 +71,6 @@ export const maySeeAll = () =>
 export const maySeeSome = () =>
   !asksForRights() || me.grants.some(grant => grant.permissions.includes('observe') || grant.permissions.includes('hold'));
 
-/** Whether the caller can perform operations on behalf of another caller's session. */
-export const mayActForOthers = () => !isReadOnly() && !asksForRights();
-
 /** Under access control, only the owner of a session or an operator can close it. */
 export const mayEndSession = session => !isReadOnly() && (!asksForRights() || (me.identity !== '' && me.identity === session.caller));
 

@@ -3,8 +3,12 @@
 import { h } from '../lib/dom.js';
 import { collectionOf, pathOf, send } from '../lib/api.js';
 import { duration, plural } from '../lib/format.js';
+import { may } from '../lib/rights.js';
 import { ask } from './dialog.js';
 import { holderOf, index, joined, label, note, sessionLink } from './words.js';
+
+// Shorter than the timeout of the console's requests.
+const HANDOVER_WAIT_SECONDS = 10;
 
 /**
  * Describes the affected holders. Holders that were granted together share a token, and the action applies to all of
@@ -62,7 +66,7 @@ export const forceRelease = (resource, holder) =>
       h(
         'ul',
         null,
-        h('li', null, h('b', null, 'The holder loses the resource immediately.'), ' Any work that it continues is unprotected.'),
+        h('li', null, h('b', null, 'The holder can still be working'), ' when it loses the resource. That work is unprotected.'),
         h('li', null, nextInLine(resource)),
         h(
           'li',
@@ -83,35 +87,38 @@ export const forceRelease = (resource, holder) =>
 
 export const handOver = (election, candidate) => {
   const [leader] = election.holders;
+  const path = pathOf('elections', election.name);
+  const request = waitSeconds =>
+    send('POST', `${path}/request-hand-over`, { token: leader.token, toSessionId: candidate.sessionId, waitSeconds });
+  // The repeated request fails if the candidate has left, so that the release is not forced for another successor.
+  const force = async () => {
+    await request(0);
+    await send('POST', `${path}/force-release`, { token: leader.token, reason: `Forced handover to session ${candidate.sessionId}` });
+  };
   return ask({
     title: 'Make this candidate the leader?',
     body: [
       h(
         'p',
         null,
+        holderOf(leader),
+        ' is asked to stop its work and resign. ',
         sessionLink(candidate.sessionId, candidate.sessionMetadata),
-        ' becomes the leader of ',
+        ' then becomes the leader of ',
         h('b', { class: 'name' }, election.name),
-        ' immediately, regardless of its position in the queue.',
+        ', regardless of its position in the queue.',
       ),
       h(
         'p',
         null,
-        holderOf(leader),
-        ' loses the leadership. Its process is notified but not stopped.',
-        ' A system that checks fencing tokens rejects its writes after seeing a token higher than ',
-        index(leader.token),
-        '.',
+        `If the leader does not resign within ${duration(HANDOVER_WAIT_SECONDS)}, you can wait longer or force the handover.`,
+        ' After a forced handover, the former leader can still be working.',
       ),
     ],
     confirm: 'Hand over',
-    tone: 'danger',
-    run: () =>
-      send('POST', `${pathOf('elections', election.name)}/hand-over`, {
-        sessionId: leader.sessionId,
-        token: leader.token,
-        toSessionId: candidate.sessionId,
-      }),
+    run: () => request(HANDOVER_WAIT_SECONDS),
+    alternativeTo: error =>
+      error.code === 'HandOverPending' && may('force', 'election', election.name) && { confirm: 'Force handover', run: force },
   });
 };
 

@@ -4,7 +4,7 @@ import { collectionOf, find, pathOf, read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { duration, number, plural } from '../lib/format.js';
 import { button, facts, holderOf, index, joined, label, lacks, note, resourceLink, sessionLink, when } from '../parts/words.js';
-import { may, mayActForOthers } from '../lib/rights.js';
+import { may } from '../lib/rights.js';
 import { link } from '../lib/router.js';
 import { readStatus } from '../lib/silos.js';
 import { causesOf, graphOf, loadChain, resourceId } from '../lib/waits.js';
@@ -95,7 +95,7 @@ function shown(resource, chain, refresh) {
   ];
 }
 
-const canHandOver = resource => resource.kind === 'election' && resource.holders.length > 0 && mayActForOthers();
+const canHandOver = resource => resource.kind === 'election' && resource.holders.length > 0 && may('hold', 'election', resource.name);
 
 /** Summarizes who holds the resource and why other sessions are waiting. */
 function answer(resource, chain) {

@@ -94,7 +94,7 @@ const end = session =>
         ],
         `. Keys that are bound to the session are deleted, and its waits are canceled.`,
       ),
-      h('p', null, 'The client process is not stopped. Only systems that check fencing tokens reject its later writes.'),
+      h('p', null, 'The client process is not stopped, and can still be working. Only systems that check fencing tokens reject its later writes.'),
     ],
     confirm: 'Close session',
     tone: 'danger',

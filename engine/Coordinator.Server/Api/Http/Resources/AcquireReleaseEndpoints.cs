@@ -25,6 +25,7 @@ internal sealed class AcquireReleaseEndpoints(
         .. _pages.Routes, .. Verbs.Select(ToRoute),
         .. new ForceReleaseEndpoints(gateway, options, kind, _pages.Path).Routes,
         .. kind == HoldingKind.Semaphore ? new SemaphoreLimitEndpoints(gateway, options, _pages.Path).Routes : [],
+        .. kind == HoldingKind.Election ? new HandOverEndpoints(gateway, options, _pages.Path).Routes : [],
     ];
 
     private (string Verb, OpenApiRouteDescription Operation, Action<Command, string, RequestFields> Fill)[] Verbs => kind switch
@@ -37,7 +38,7 @@ internal sealed class AcquireReleaseEndpoints(
         HoldingKind.Election =>
         [
             ("campaign", LockOpenApiOperations.Campaign, Acquire), ("resign", LockOpenApiOperations.Resign, Release),
-            ("proclaim", LockOpenApiOperations.Proclaim, Proclaim), ("hand-over", LockOpenApiOperations.HandOver, HandOver),
+            ("proclaim", LockOpenApiOperations.Proclaim, Proclaim),
         ],
         HoldingKind.Semaphore => [("acquire", LockOpenApiOperations.AcquireSemaphore, Acquire), ("release", LockOpenApiOperations.ReleaseSemaphore, Release)],
         _ => throw new InvalidOperationException($"A {kind} is not held by a session."),
@@ -67,13 +68,6 @@ internal sealed class AcquireReleaseEndpoints(
 
     private static void Proclaim(Command command, string name, RequestFields fields) =>
         command.Proclaim = new Proclaim { Name = name, Token = fields.PositiveNumber("token"), Value = Label(fields, "value") };
-
-    private void HandOver(Command command, string name, RequestFields fields) => command.HandOver = new HandOver
-    {
-        Name = name,
-        Token = fields.PositiveNumber("token"),
-        ToSessionId = fields.Session("toSessionId", required: true, gateway.Groups),
-    };
 
     private void Acquire(Command command, string name, RequestFields fields)
     {
@@ -149,8 +143,7 @@ internal sealed class AcquireReleaseEndpoints(
         Command.OperationOneofCase.AcquireLock => new(
             name, sessions.Format(command.SessionId), Token: result.Token, Floor: result.Floor, Holds: JsonValueFormatter.OmitZero(result.Holds),
             Also: AdditionalLockResultJson.Of(command.AcquireLock.Also, result)),
-        Command.OperationOneofCase.ReleaseLock or Command.OperationOneofCase.HandOver =>
-            new(name, Released: result.Holds == 0, Holds: JsonValueFormatter.OmitZero(result.Holds)),
+        Command.OperationOneofCase.ReleaseLock => new(name, Released: result.Holds == 0, Holds: JsonValueFormatter.OmitZero(result.Holds)),
         _ => new(name, Token: result.Token),
     };
 }

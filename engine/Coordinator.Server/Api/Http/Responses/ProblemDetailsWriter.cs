@@ -45,7 +45,7 @@ internal static class ProblemDetailsWriter
         ErrorCode.ConfigurationFull => StatusCodes.Status507InsufficientStorage,
         // Use 504 instead of 503, because clients often retry a 503 automatically. The request may have been applied,
         // so the caller must decide whether to retry it (safety rule 15).
-        ErrorCode.OutcomeUnknown or ErrorCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
+        ErrorCode.OutcomeUnknown or ErrorCode.DeadlineExceeded or ErrorCode.HandOverPending => StatusCodes.Status504GatewayTimeout,
         _ => StatusCodes.Status500InternalServerError,
     };
 

@@ -22,6 +22,7 @@ internal static class LockOpenApiOperations
     private static readonly OpenApiResponseBody Released = Json<LockCommandResultJson>(["released"], ["holds"]);
     private static readonly OpenApiResponseBody Lease = Json<LockCommandResultJson>(["leaseId", "token", "expiresInSeconds"]);
     private static readonly OpenApiRequestField LeaseId = Id("leaseId", "The lease.").Required() with { Errors = [LeaseNotFound] };
+    private static readonly OpenApiRequestField Candidate = Id("toSessionId", "The candidate's session.").Required();
 
     private static readonly OpenApiRequestField Also = OpenApiRequestField.List(
         "also", "Further resources. Either all are granted or none.", Text("name", "The resource's name.").Required(),
@@ -56,8 +57,14 @@ internal static class LockOpenApiOperations
         "proclaim", "Changes the leader's value.", Json<LockCommandResultJson>(["token"]), [.. InSession, Value, Token], LockNotHeld);
 
     public static readonly OpenApiRouteDescription HandOver = new(
-        "handOver", "Promotes a waiting candidate.", Released, [.. InSession, Id("toSessionId", "The candidate's session.").Required(), Token],
-        LockNotHeld, CandidateNotFound);
+        "handOver", "Lets the leader promote a waiting candidate.", Released, [.. InSession, Candidate, Token],
+        LockNotHeld, CandidateNotFound, HandOverPending);
+
+    public static readonly OpenApiRouteDescription RequestHandOver = new(
+        "requestHandOver", "Asks the leader to resign in favor of a waiting candidate.",
+        Json<LockCommandResultJson>(["requested", "released"], ["sessionId", "token"]),
+        [Candidate, Token, Seconds("waitSeconds", "The time to wait for the leader. The default is 30.", TimeSpan.Zero, Limits.WaitMax), .. OptionalSession],
+        LockNotFound, CandidateNotFound, InvalidWait, HandOverPending);
 
     public static readonly OpenApiRouteDescription AcquireLease = new(
         "acquireLease", "Acquires a lease, without a session.", Lease, [Ttl, Text("owner", "Free text for listings."), Nonce, TraceId, LockDelay],
