@@ -140,6 +140,8 @@ internal sealed partial class ReferenceModel
         if (fitting.Length == 0)
             return ComparedResult.Rejected(ErrorCode.LockNotHeld);
         ModelClaim? named = release.AcquireRequestId == 0 ? null : Array.Find(fitting, c => c.Request == release.AcquireRequestId);
+        if (named is null && release is { Kind: HoldingKind.Semaphore, AcquireRequestId: not 0 })
+            return ComparedResult.Rejected(ErrorCode.LockNotHeld);
         if (named is null && fitting.Select(c => c.On(release.Kind, release.Name)!.Permits).Distinct().Count() > 1)
             return ComparedResult.Rejected(ErrorCode.HoldingAmbiguous);
         ModelClaim held = named ?? fitting[0];

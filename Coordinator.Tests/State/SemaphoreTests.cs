@@ -16,6 +16,21 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
+    public void Releasing_permits_that_have_expired_does_not_free_another_grant()
+    {
+        StateGroup group = new();
+        long session = group.Create();
+        group.Acquire(session, new AcquireLock(StateGroup.Permits("s", 1, of: 2)) { MaxHoldUs = StateGroup.Second }, request: 1);
+        group.Acquire(session, StateGroup.Permits("s", 1, of: 2), request: 2);
+        group.Advance(2 * StateGroup.Second);
+
+        ReleaseLock late = new() { Kind = HoldingKind.Semaphore, Name = "s", AcquireRequestId = 1 };
+        StateGroup.IsRejected(group.Apply(new Command { SessionId = session, ReleaseLock = late }), ErrorCode.LockNotHeld);
+
+        Assert.Single(group.Info(HoldingKind.Semaphore, "s")!.Holders);
+    }
+
+    [Fact]
     public void Permits_are_granted_up_to_the_limit_and_one_more_is_rejected()
     {
         long first = _group.Acquire(_a, StateGroup.Permits("s", 2, of: 3)).Result.Token;

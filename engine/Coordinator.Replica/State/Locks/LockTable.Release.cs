@@ -279,9 +279,17 @@ internal sealed partial class LockTable
     private PerResourceLockClaim? FindReleased(Session session, ReleaseLock release, in EntryApplyContext context, out bool isAmbiguous)
     {
         isAmbiguous = false;
-        return release.Kind == HoldingKind.Semaphore
-            ? FindPermits(session, release, AcquireOf(release, context), out isAmbiguous)
-            : FindHeld(session, release.Kind, release.Name, release.Token);
+        if (release.Kind != HoldingKind.Semaphore)
+            return FindHeld(session, release.Kind, release.Name, release.Token);
+
+        long acquire = AcquireOf(release, context);
+        PerResourceLockClaim? found = FindPermits(session, release, acquire, out isAmbiguous);
+        if (acquire == 0 || context.Level < FeatureLevels.ExactPermitReleases || found?.Claim.RequestId == acquire)
+            return found;
+
+        // The named grant has already ended. Another grant with the same token can still protect running work.
+        isAmbiguous = false;
+        return null;
     }
 
     private static StoredCommandResult NotWaiting => StoredCommandResult.Rejected(ErrorCode.NotWaiting);
