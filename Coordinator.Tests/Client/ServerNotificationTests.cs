@@ -54,13 +54,15 @@ public sealed class ServerNotificationTests
     }
 
     [Fact]
-    public void A_write_lock_that_a_third_party_downgraded_is_lost_and_released()
+    public void A_write_lock_that_a_third_party_downgraded_is_lost_and_released_with_its_handle()
     {
         var (holding, _) = _host.AcquireNow("a", 42);
 
         Report(50, new SessionHolding { Name = "a", Token = 42, Shared = true });
 
         Assert.Equal([holding], _host.LostHoldings);
+        Assert.Empty(_host.Sent);
+        _host.Submit(new ReleaseOperation(holding));
         Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Token);
     }
 

@@ -62,7 +62,7 @@ internal sealed partial class GrantManager
         if (found.Contains(null))
             LoseRevoked(holding);
         else if (!holding.IsShared && Array.Exists(found, one => one!.Shared))
-            Lose(holding, "Another caller downgraded the lock.", isOverInLog: false);
+            LoseDowngraded(holding);
         // If the caller has not received the lock yet, the client reports the release request later, when the caller
         // receives the lock.
         else if (holding is { IsReleaseRequested: false, Unmeasured: null } && Array.Find(found, one => one!.ReleaseRequested) is { } asked)
@@ -92,6 +92,15 @@ internal sealed partial class GrantManager
         bool windsDown = hasOtherLocks && holding.HasHandle;
         string reason = holding.Unmeasured is null ? "The cluster ended the grant." : "The grant ended before it could be returned to the caller.";
         Lose(holding, reason, isOverInLog: !hasOtherLocks || windsDown);
+        if (windsDown)
+            windDowns.Begin(holding);
+    }
+
+    // The remaining read lock keeps other writers out until the work has stopped (safety rule 13).
+    private void LoseDowngraded(HeldGrant holding)
+    {
+        bool windsDown = holding.HasHandle;
+        Lose(holding, "Another caller downgraded the lock.", isOverInLog: windsDown);
         if (windsDown)
             windDowns.Begin(holding);
     }
