@@ -29,6 +29,8 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     [InlineData("a takeover waits 15 s")]
     [InlineData("the unchanged row of a paused primary counts as a takeover")]
     [InlineData("a peer that lost nothing concludes that no host lost anything")]
+    [InlineData("the client closes a session under running work")]
+    [InlineData("a third party hands over without asking the leader")]
     [InlineData("a register copy breaks its promise")]
     [InlineData("a partition is released before its work has ended")]
     [InlineData("a rollout is published in two transactions")]

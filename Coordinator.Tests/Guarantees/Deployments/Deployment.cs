@@ -31,6 +31,9 @@ internal abstract class Deployment : IAsyncDisposable
     /// <summary>The processes of this version, including the failed ones. This property is thread-safe.</summary>
     public abstract IEnumerable<ISignalSource> SignalSources { get; }
 
+    /// <summary>The address of one process that serves the HTTP API.</summary>
+    public string HttpUrl => Urls[^1];
+
     /// <summary>The addresses for remote clients, starting with the leader's.</summary>
     protected abstract string[] Urls { get; }
 

@@ -1,6 +1,7 @@
 using Coordinator.Client;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.Guarantees.Signals;
+using Coordinator.Tests.Guarantees.Work;
 using Coordinator.Tests.Postgres;
 using Xunit.Abstractions;
 
@@ -38,12 +39,14 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
     public Task A_takeover_lasts_longer_than_the_TTL() => RunAsync(deployment => LongTakeoverScenario.RunAsync((ApplicationDeployment)deployment));
 
     [Fact]
-    public Task All_databases_crash() => RunAsync(async deployment =>
-        await new GuaranteesScenario(await deployment.ConnectAsync(OutlastOutage), await deployment.ConnectAsync(OutlastOutage), OutageTtl).RunAsync(async () =>
-        {
-            await Task.WhenAll(deployment.Databases.Select(database => database.KillAsync()));
-            await deployment.RepairAsync();
-        }));
+    public Task All_databases_crash_for_longer_than_the_TTL() => RunAsync(async deployment =>
+    {
+        CoordinatorClient first = await deployment.ConnectAsync(OutlastOutage), second = await deployment.ConnectAsync(OutlastOutage);
+        using LostWorkScenario work = new(holder: await deployment.ConnectAsync(), rival: second);
+        await work.StartAsync();
+        await new GuaranteesScenario(first, second, OutageTtl).RunAsync(
+            () => work.RunAsync(() => Task.WhenAll(deployment.Databases.Select(database => database.KillAsync())), deployment.RepairAsync));
+    });
 
     [Fact]
     public Task All_database_disks_are_full() => RunAsync(async deployment =>
@@ -69,6 +72,13 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
     [Fact]
     public Task A_holder_is_paused_or_killed() => RunAsync(async deployment =>
         await FailedHolderScenario.RunAsync(await deployment.ConnectAsync(), deployment.HolderArguments, KindOf(GetType()) == DeploymentKind.OwnSilos));
+
+    [Fact]
+    public Task A_third_party_moves_or_releases_a_grant() => RunAsync(async deployment =>
+    {
+        using ThirdPartyScenario scenario = new(await deployment.ConnectAsync(), await deployment.ConnectAsync(), deployment.HttpUrl);
+        await scenario.RunAsync();
+    });
 
     [Fact]
     [Trait("Category", "Extended")]

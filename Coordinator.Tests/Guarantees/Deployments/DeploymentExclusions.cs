@@ -23,6 +23,10 @@ internal static class DeploymentExclusions
             [MixedDirect, MixedThroughDatabase],
             "The previous release can mistake a full disk for damage."),
         (
+            [nameof(DeploymentContract.A_third_party_moves_or_releases_a_grant)],
+            [MixedDirect, MixedThroughDatabase],
+            "The previous release does not notify the holder."),
+        (
             [nameof(DeploymentContract.All_processes_restart_without_the_first_database)],
             [SharedDatabase, SingleServer, EmbeddedHost, Direct, ThroughDatabase, OwnSilos, MixedDirect, MixedThroughDatabase],
             "The deployment has only one database."),

@@ -15,6 +15,8 @@ internal sealed class CoverageCounter
     public static readonly CoverageEvent[] OfArchive = [CoverageEvent.ArchiveRead, CoverageEvent.ArchiveEvicted];
     public static readonly CoverageEvent[] OfZones =
         [.. All.Where(one => one is >= CoverageEvent.FailoverLostCommits and <= CoverageEvent.ExemptedForUnknownHost)];
+    public static readonly CoverageEvent[] OfWork =
+        [.. All.Where(one => one is >= CoverageEvent.LostLockKept and <= CoverageEvent.OverlapOwnHandover)];
     public static readonly FaultKind[] AllFaults = Enum.GetValues<FaultKind>();
 
     private readonly long[] _counts = new long[All.Length];
@@ -39,10 +41,11 @@ internal sealed class CoverageCounter
     /// <summary>Returns the coverage events that never occurred.</summary>
     /// <param name="ofReleases">
     /// <see langword="true"/> to check only the events of settings rollouts, or <see langword="false"/> to check all
-    /// other events except those of ordered releases, the archive and zones.
+    /// other events except those of ordered releases, the archive, zones and work.
     /// </param>
     public IEnumerable<CoverageEvent> Missing(bool ofReleases = false) =>
-        (ofReleases ? OfReleases : All.Except(OfReleases).Except(OfOrderedReleases).Except(OfArchive).Except(OfZones)).Where(happening => this[happening] == 0);
+        (ofReleases ? OfReleases : All.Except(OfReleases).Except(OfOrderedReleases).Except(OfArchive).Except(OfZones).Except(OfWork))
+            .Where(happening => this[happening] == 0);
 
     public IEnumerable<FaultKind> MissingFaults() => AllFaults.Where(kind => this[kind] == 0);
 }

@@ -200,6 +200,23 @@ internal enum CoverageEvent
     ExemptedForLongerTtl,
     ExemptedForUnknownHost,
 
+    // Work under grants, which is simulated only in a separate range of seeds
+    LostLockKept,
+    LostSemaphoreKept,
+    LostElectionKept,
+    LostLeaseKept,
+    LostJobRunKept,
+    OverlapHolderDead,
+    OverlapHolderPaused,
+    OverlapHolderCutOff,
+    OverlapForcedRelease,
+    OverlapHandoverBelowLevel16,
+    OverlapMaxHold,
+    OverlapMaxWindDown,
+    OverlapUnrenewedLease,
+    OverlapCollectedHandle,
+    OverlapOwnHandover,
+
     // End of the run
     Healed,
     Converged,

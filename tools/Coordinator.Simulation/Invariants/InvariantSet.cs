@@ -83,6 +83,9 @@ internal sealed partial class InvariantSet
         ];
     }
 
+    /// <summary>Called for each new entry, after the ledgers have followed it.</summary>
+    public Action<CommittedEntry>? Committed { get; set; }
+
     public CommittedLog Log { get; }
 
     public LockReferenceModel Ledger { get; }
@@ -209,5 +212,6 @@ internal sealed partial class InvariantSet
         Ledger.Follow(entry.Index, entry.Stamp, committed.Command, result.Result, effects);
         foreach (Invariant invariant in _all)
             invariant.Committed(process, committed);
+        Committed?.Invoke(committed);
     }
 }

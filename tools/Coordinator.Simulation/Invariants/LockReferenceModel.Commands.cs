@@ -82,6 +82,10 @@ internal sealed partial class LockReferenceModel
                 election.MoveToFront(command.RequestHandOver.ToSessionId);
                 election.Holders.Single().IsReleaseRequested = true;
                 break;
+            case Command.OperationOneofCase.HandOver when result.Outcome == Outcome.Done:
+                View(HoldingKind.Election, command.HandOver.Name).MoveToFront(command.HandOver.ToSessionId);
+                HeldBy(command, HoldingKind.Election, command.HandOver.Name, result.Token).First().IsReleaseRequested = true;
+                break;
             case Command.OperationOneofCase.HandOver when result.Outcome == Outcome.Released:
                 View(HoldingKind.Election, command.HandOver.Name).MoveToFront(command.HandOver.ToSessionId);
                 Release(HeldBy(command, HoldingKind.Election, command.HandOver.Name, result.Token).First());

@@ -38,6 +38,9 @@ internal sealed class AsyncClientStateMachineAdapter
     /// <summary>Called immediately after a loss, with a predicate that selects the lost grants.</summary>
     public Action<Func<HeldGrant, bool>>? Lost { get; init; }
 
+    /// <summary>Called for every effect of the state machine.</summary>
+    public Action<ClientEffect>? Observed { get; init; }
+
     public DualClockTimestamp Now => new(TimeSpan.FromMicroseconds(_world.Events.NowUs), TimeSpan.FromMicroseconds(_world.Events.NowUs));
 
     public void Kill()
@@ -89,6 +92,8 @@ internal sealed class AsyncClientStateMachineAdapter
         };
     }
 
+    public void Run(Action<ClientStateMachine> input) => Run(() => input(_machine));
+
     private static ClientStateMachineOptions DrawOptions(SimulatedWorld world, int number, Prng random)
     {
         string[] endpoints = [.. Enumerable.Range(1, world.Scenario.MaxPeers).Select(id => SiloAddress.Of(new PeerId(id)))];
@@ -125,6 +130,7 @@ internal sealed class AsyncClientStateMachineAdapter
 
     private void Execute(ClientEffect effect)
     {
+        Observed?.Invoke(effect);
         switch (effect)
         {
             case ClientEffect.Connect connect:

@@ -7,6 +7,7 @@ using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Registers;
 using Coordinator.Simulation.Rollouts;
 using Coordinator.Simulation.Takeovers;
+using Coordinator.Simulation.Work;
 using Coordinator.Simulation.Zones;
 
 namespace Coordinator.Simulation.Running;
@@ -46,7 +47,8 @@ internal static class PlantedBugDetectionChecker
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
-        ulong first = bug.Seed >= ZoneSimulation.FirstSeed ? ZoneSimulation.FirstSeed
+        ulong first = bug.Seed >= WorkSimulation.FirstSeed ? WorkSimulation.FirstSeed
+            : bug.Seed >= ZoneSimulation.FirstSeed ? ZoneSimulation.FirstSeed
             : bug.Seed >= TakeoverSimulation.FirstSeed ? TakeoverSimulation.FirstSeed
             : bug.Seed >= InstanceSimulation.FirstSeed ? InstanceSimulation.FirstSeed
             : bug.Seed >= PaxosRegisterSimulation.FirstSeed ? PaxosRegisterSimulation.FirstSeed

@@ -7,6 +7,7 @@ using Coordinator.Simulation.Faults;
 using Coordinator.Simulation.Instances;
 using Coordinator.Simulation.Registers;
 using Coordinator.Simulation.Takeovers;
+using Coordinator.Simulation.Work;
 using Coordinator.Simulation.Zones;
 
 namespace Coordinator.Simulation.Running;
@@ -47,6 +48,7 @@ internal static class SimulationRun
             }
             SimulatedWorld world = seed switch
             {
+                >= WorkSimulation.FirstSeed => new WorkSimulation(seed, bug, events, trace).Run(),
                 >= ZoneSimulation.FirstSeed => new ZoneSimulation(seed, bug, events, trace).Run(),
                 >= TakeoverSimulation.FirstSeed => new TakeoverSimulation(seed, bug, events, trace).Run(),
                 >= InstanceSimulation.FirstSeed => new InstanceSimulation(seed, bug, events, trace).Run(),
