@@ -74,6 +74,22 @@ public sealed class MinimumLevelTests(PostgresServer server) : IClassFixture<Pos
         Assert.Equal(FeatureLevels.Minimum, silo.Gateways[0].KnownFeatureLevel);
     }
 
+    [Fact]
+    public async Task A_gateway_whose_peers_have_lost_the_raise_is_closed_again()
+    {
+        await using SiloGroups raised = await StartAsync(await CreateClusterAsync(OldLevel));
+        await UntilAsync(() => raised.IsReady);
+        _otherProcesses = [new("web-2", OldLevel)];
+        await using SiloGroups standby = await StartAsync(await CreateClusterAsync(OldLevel));
+        await UntilAsync(() => standby.Gateways[0].HasQuorum);
+
+        raised.Gateways[0].Attach(standby[0].Peers);
+
+        Assert.False(raised.IsReady);
+        await raised.Gateways[0].MinimumLevel.JoinRejected.WaitAsync(TimeSpan.FromMinutes(1));
+        await RequestEverythingAsync(raised.Gateways[0]);
+    }
+
     /// <summary>Sends each kind of request, checks that it is rejected, and returns the messages.</summary>
     private static async Task<string[]> RequestEverythingAsync(GroupGateway gateway)
     {

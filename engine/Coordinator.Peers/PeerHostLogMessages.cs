@@ -227,7 +227,7 @@ internal static partial class PeerHostLogMessages
     [LoggerMessage(3052, LogLevel.Warning, "Group {Group} could not restart after a database failover, and tries again: {Why}")]
     public static partial void GroupNotRestarted(ILogger log, int group, string why);
 
-    [LoggerMessage(3060, LogLevel.Information, "Group {Group} was raised from feature level {From} to {To}, the lowest level that this version serves")]
+    [LoggerMessage(3060, LogLevel.Warning, "Group {Group} was raised from feature level {From} to {To}. Versions before 0.5.0 can no longer run it")]
     public static partial void MinimumLevelReached(ILogger log, int group, int from, int to);
 
     [LoggerMessage(3061, LogLevel.Error, "Group {Group} serves no requests. {Why}")]

@@ -9,7 +9,7 @@ namespace Coordinator.Peers;
 /// Keeps a gateway closed while its group is below <see cref="FeatureLevels.Minimum"/>, and raises the level with the
 /// request that an operator would send (safety rule 25). This type is thread-safe.
 /// </summary>
-/// <remarks>Invariant: the gate never closes again after the group has reached the minimum level.</remarks>
+/// <remarks>Invariant: an open gate closes only for a local leader that has lost the raise in a database failover.</remarks>
 internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, ILogger log, CancellationToken stopping)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
@@ -22,6 +22,7 @@ internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, 
     private volatile bool _hasReachedMinimum;
     private volatile string? _problem;
     private string? _loggedProblem;
+    private int? _raisedFrom;
     private bool _isRaising;
 
     /// <summary>Whether the group is known to be below the minimum level. Checking starts the raise.</summary>
@@ -33,13 +34,22 @@ internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, 
     /// <summary>Completes with the reason if this process must leave, because an unsupported version runs.</summary>
     public Task<string> JoinRejected => _joinRejected.Task;
 
+    // After a database failover, the reports of other silos can still show a level that was lost.
+    private int? Level => gateway.Leader()?.Status.FeatureLevel ?? gateway.KnownFeatureLevel;
+
     /// <summary>Starts the raise if the group has turned out to be below the minimum level.</summary>
-    public void OnGroupChanged() => _ = IsClosed;
+    public void OnGroupChanged()
+    {
+        if (gateway.Leader() is { Status.FeatureLevel: < FeatureLevels.Minimum })
+            _hasReachedMinimum = false;
+
+        _ = IsClosed;
+    }
 
     /// <returns>Whether the group is known to be below the minimum level.</returns>
     private bool CheckLevel()
     {
-        if (gateway.KnownFeatureLevel is not { } level)
+        if (Level is not { } level)
             return false;
 
         if (level >= FeatureLevels.Minimum)
@@ -67,11 +77,21 @@ internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, 
                 await Task.Delay(_problem is null ? PollInterval : RetryDelay, time, stopping);
             }
 
+            if (_raisedFrom is { } level)
+                PeerHostLogMessages.MinimumLevelReached(log, gateway.Group, level, FeatureLevels.Minimum);
+
+            (_problem, _raisedFrom) = (null, null);
+            Volatile.Write(ref _isRaising, false);
             gateway.LeadershipChanged();
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
             // The next start continues, because the level is stored only in the log.
+        }
+        catch (Exception e)
+        {
+            _problem = $"Raising the feature level to {FeatureLevels.Minimum} failed: {e.Message} Restart this process.";
+            LogNewProblem();
         }
     }
 
@@ -79,7 +99,7 @@ internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, 
     private async Task<string?> TryRaiseAsync()
     {
         // A peer that has no state yet reports the first level, so only a group with a leader is known to be too low.
-        if (!gateway.HasQuorum || gateway.KnownFeatureLevel is not ({ } level and < FeatureLevels.Minimum))
+        if (!gateway.HasQuorum || Level is not ({ } level and < FeatureLevels.Minimum))
             return null;
 
         if (FindUnsupportedProcesses() is [_, ..] unsupported)
@@ -96,8 +116,7 @@ internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, 
         if (response.Error != ErrorCode.Ok)
             return DescribeObstacle(level, response.Message.Length > 0 ? response.Message : ErrorText.Of(response.Error));
 
-        PeerHostLogMessages.MinimumLevelReached(log, gateway.Group, level, FeatureLevels.Minimum);
-        _hasReachedMinimum = true;
+        _raisedFrom = level;
         return null;
     }
 

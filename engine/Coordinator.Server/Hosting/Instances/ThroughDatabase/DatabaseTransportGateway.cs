@@ -9,8 +9,8 @@ namespace Coordinator.Server.Instances;
 /// The gateway through which an instance's clients reach a Raft group. To the clients, a change of the primary instance
 /// looks like a leader change. Operations that need a local peer are available only while this instance is the primary.
 /// </summary>
-internal sealed class DatabaseTransportGateway(int group, TimeSpan leaderTimeout, RemoteSiloStatusCache others, InstanceRequestRouter router)
-    : GroupGateway(group, router, leaderTimeout, TimeProvider.System, others)
+internal sealed class DatabaseTransportGateway(int group, TimeSpan leaderTimeout, RemoteSiloStatusCache others, InstanceRequestRouter router, ILogger log)
+    : GroupGateway(group, router, leaderTimeout, TimeProvider.System, others, log)
 {
     /// <summary>The status must stay available during an outage, in which the primary does not respond.</summary>
     private static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(2);

@@ -65,7 +65,8 @@ internal sealed class InstanceRequestRouter : IGatewayHost, IAsyncDisposable
             ClusterKnown = _ => { },
         };
         _others = [.. Enumerable.Range(0, options.Groups).Select(group => new RemoteSiloStatusCache("", [], group, transport))];
-        _gateways = [.. _others.Select((others, group) => new DatabaseTransportGateway(group, LeaderTimeout, others, this))];
+        ILogger log = loggers.CreateLogger<SiloGroup>();
+        _gateways = [.. _others.Select((others, group) => new DatabaseTransportGateway(group, LeaderTimeout, others, this, log))];
     }
 
     /// <summary>The unique name of this instance.</summary>
