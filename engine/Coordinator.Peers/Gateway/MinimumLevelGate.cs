@@ -9,7 +9,7 @@ namespace Coordinator.Peers;
 /// Keeps a gateway closed while its group is below <see cref="FeatureLevels.Minimum"/>, and raises the level with the
 /// request that an operator would send (safety rule 25). This type is thread-safe.
 /// </summary>
-/// <remarks>Invariant: an open gate closes only for a local leader that has lost the raise in a database failover.</remarks>
+/// <remarks>Invariant: an open gate closes only if a database failover has lost the raise.</remarks>
 internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, ILogger log, CancellationToken stopping)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
