@@ -38,8 +38,8 @@ install_tools() {
     PATH=$PATH:/usr/sbin command -v "${tool%:*}" >/dev/null || install "${tool#*:}" || unavailable "${tool%:*}" "the tests that use it" || code=1
   done
 
-  if ! git cat-file -e 'd1c4002^{commit}' 2>/dev/null; then
-    echo "This clone lacks the first release's commit. Skipping the tests that upgrade from it." >&2
+  if ! git cat-file -e '45632c7b^{commit}' 2>/dev/null; then
+    echo "This clone lacks the previous release's commit. Skipping the tests that upgrade from it." >&2
   fi
   return "$code"
 }
