@@ -388,6 +388,19 @@ public sealed class RetryTests
         Assert.Equal(put, _host.Take());
     }
 
+    [Fact]
+    public void A_suggested_leader_that_has_failed_is_not_tried_again_as_the_next_endpoint()
+    {
+        ClientStateMachineHost host = new(1024, "http://one", "http://two", "http://three");
+        host.Submit(Put());
+        host.Connect();
+        host.Respond(host.Take(), new CommandResult { Error = ErrorCode.NotLeader }, hint: "http://three");
+
+        host.Disconnect();
+
+        Assert.Equal(["http://one", "http://three", "http://one"], host.Connects);
+    }
+
     [Theory]
     [InlineData("https://one", "http://leader:7400")]
     [InlineData("http://one", "ftp://leader")]

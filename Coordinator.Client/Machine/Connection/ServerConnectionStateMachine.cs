@@ -158,6 +158,8 @@ internal sealed class ServerConnectionStateMachine(
 
     private string ConfiguredEndpoint => options.Endpoints[_nextEndpoint % options.Endpoints.Count];
 
+    private bool IsAtConfiguredEndpoint => Endpoint == ConfiguredEndpoint.TrimEnd('/');
+
     /// <summary>How long the client waits for proof that the current server can reach a quorum.</summary>
     public TimeSpan QuorumTimeout => LimitDuringWindDown(options.QuorumTimeout(CutOffs));
 
@@ -351,11 +353,15 @@ internal sealed class ServerConnectionStateMachine(
         _failures++;
         // After a move, return to the previous server. The next endpoint can be the server that has just failed, and a
         // stalled server accepts a connection and then costs a whole timeout.
-        if (!_hasMoved || Endpoint == ConfiguredEndpoint.TrimEnd('/'))
+        if (!_hasMoved || IsAtConfiguredEndpoint)
         {
             _nextEndpoint++;
             _configuredSiloId = null;
         }
+        // A suggested leader that has failed can also be the next configured endpoint.
+        if (IsHinted && IsAtConfiguredEndpoint)
+            _nextEndpoint++;
+
         // There is no delay until every endpoint has been tried once, so that the client switches servers immediately.
         int retry = _failures - options.Endpoints.Count;
         _notBefore = clock.Monotonic + (retry > 0 ? backoff.DelayBefore(retry) : TimeSpan.Zero);
