@@ -104,6 +104,10 @@ internal sealed partial class ClientStateMachine
     {
         while (_operations.Unsent.FindNext() is { } operation && _sessions.Current is { Phase: SessionPhase.Open, Window.HasRoom: true } session)
         {
+            // A conditional write must not find the keys that a lost session is about to delete (safety rule 13).
+            if (operation is WriteOperation && _sessions.IsAnyDeletingKeys)
+                break;
+
             UnsentCommandQueue.Remove(operation);
             if (operation is OpenSessionOperation)
             {

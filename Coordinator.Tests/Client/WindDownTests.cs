@@ -173,6 +173,25 @@ public sealed class WindDownTests : IDisposable
         Assert.NotNull(await _other.Locks.TryAcquireAsync("work/b"));
     }
 
+    [Fact]
+    public async Task Bound_keys_can_be_created_again_immediately_after_the_loss()
+    {
+        await using LockHandle held = await _holder.Locks.AcquireAsync("a");
+        string[] keys = [.. Enumerable.Range(0, 200).Select(number => $"nodes/{number}")];
+        Task CreateAllAsync() =>
+            Task.WhenAll(keys.Select(key => _holder.Configuration.PutAsync(key, "a", new PutOptions { BindToSession = true, MustNotExist = true })));
+        await CreateAllAsync();
+
+        _cluster.CrashAll();
+        await _cluster.AdvanceAsync(15 * Second);
+        Task createdAgain = CreateAllAsync();
+        _cluster.Restart();
+        await _cluster.AdvanceAsync(10 * Second);
+        await createdAgain;
+
+        Assert.Equal(keys.Length, (await _other.Configuration.SnapshotAsync("nodes/")).Entries.Count);
+    }
+
     private static async Task<IAsyncDisposable?> TryAcquireAsync(CoordinatorClient client, string kind) => kind switch
     {
         "lock" => await client.Locks.TryAcquireAsync("work/a"),

@@ -18,6 +18,8 @@ internal sealed class SessionList(ClientStateMachineOptions options)
 
     public bool IsAnyWindingDown => _sessions.Exists(session => session.Phase == SessionPhase.WindingDown);
 
+    public bool IsAnyDeletingKeys => _sessions.Exists(session => session is { Phase: SessionPhase.WindingDown, HasKeys: true, OpenWindDownRequests: > 0 });
+
     public int Count => _sessions.Count;
 
     public Session this[int index] => _sessions[index];
