@@ -99,8 +99,9 @@ internal sealed class UnfencedWriteGuard : IObserver<DiagnosticListener>, IObser
         if (traits.Writes || command.Command.Connection is not NpgsqlConnection connection)
             return traits.Writes;
 
-        // A diagnostic event cannot be awaited.
-        FenceSqlExecutor commands = new(connection, command.Command.CommandTimeout, IsAsync: false, CancellationToken.None);
+        // A diagnostic event cannot be awaited, but a multiplexed connection supports only asynchronous commands.
+        bool isMultiplexed = new NpgsqlConnectionStringBuilder(connection.ConnectionString).Multiplexing;
+        FenceSqlExecutor commands = new(connection, command.Command.CommandTimeout, IsAsync: isMultiplexed, CancellationToken.None);
         return SqlRoutineInspector.InspectAsync(commands, traits).GetAwaiter().GetResult().Writes;
     }
 
