@@ -49,6 +49,7 @@ public sealed class MinimumLevelTests(PostgresServer server) : IClassFixture<Pos
 
         await using SiloGroups silo = await StartAsync(database);
         await UntilAsync(() => _events.ContainsKey(LevelNotRaised));
+        await UntilAsync(() => silo.Gateways[0].GetStatus().Notice?.Contains("Peer 3", StringComparison.Ordinal) == true);
 
         foreach (string message in await RequestEverythingAsync(silo.Gateways[0]))
             Assert.Matches(@"feature level 14.*Peer 3 .*is not responding.*run version 0\.5\.0", message);

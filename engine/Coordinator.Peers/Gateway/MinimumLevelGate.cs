@@ -70,7 +70,7 @@ internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, 
             long startedAt = time.GetTimestamp();
             while (IsClosed || !_hasReachedMinimum)
             {
-                _problem = await TryRaiseAsync();
+                _problem = await TryRaiseAsync() ?? _problem;
                 if (time.GetElapsedTime(startedAt) >= ReportDelay)
                     LogNewProblem();
 
@@ -95,7 +95,7 @@ internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, 
         }
     }
 
-    /// <returns>The obstacle, or null if none is known. A missing quorum is reported elsewhere.</returns>
+    /// <returns>The obstacle, or null if the attempt found no new one.</returns>
     private async Task<string?> TryRaiseAsync()
     {
         // A peer that has no state yet reports the first level, so only a group with a leader is known to be too low.
@@ -113,11 +113,15 @@ internal sealed class MinimumLevelGate(GroupGateway gateway, TimeProvider time, 
 
         ClusterRequest raise = new() { Group = gateway.Group, ConfirmUpgrade = new() { Level = FeatureLevels.Minimum } };
         ClusterAnswer response = await gateway.AdministerAsync(raise, stopping);
-        if (response.Error != ErrorCode.Ok)
-            return DescribeObstacle(level, response.Message.Length > 0 ? response.Message : ErrorText.Of(response.Error));
+        if (response.Error == ErrorCode.Ok)
+        {
+            (_problem, _raisedFrom) = (null, level);
+            return null;
+        }
 
-        _raisedFrom = level;
-        return null;
+        // An election must not hide the member that is missing.
+        bool isLessSpecific = response.Error != ErrorCode.MemberNotUpgraded && _problem is not null;
+        return isLessSpecific ? null : DescribeObstacle(level, response.Message.Length > 0 ? response.Message : ErrorText.Of(response.Error));
     }
 
     private IReadOnlyList<string> FindUnsupportedProcesses() =>

@@ -70,8 +70,9 @@ internal sealed class FeatureLevelUpgrader(ReplicaContext replica, PeerContactTr
     {
         // Reject the feature level upgrade if a member is not responding, because that member could restart with an
         // older version.
-        if (MemberWhere(peer => !peers.RespondsNow(peer) || peers.ReportOf(peer) is null) is { } unresponsive)
-            return $"{NameOf(unresponsive)} is not responding, so its supported feature level is unknown.";
+        PeerId[] unresponsive = [.. Members().Distinct().Where(peer => !peers.RespondsNow(peer) || peers.ReportOf(peer) is null)];
+        if (unresponsive.Length > 0)
+            return string.Join(' ', unresponsive.Select(peer => $"{NameOf(peer)} is not responding, so its supported feature level is unknown."));
 
         return MemberWhere(peer => peers.ReportOf(peer)!.SupportedLevel < level) is { } behind
             ? $"{NameOf(behind)} supports feature level {peers.ReportOf(behind)!.SupportedLevel}, but level {level} is required. Upgrade it first."
