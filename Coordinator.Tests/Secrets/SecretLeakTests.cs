@@ -326,7 +326,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
             "value" => Marker,
             "file" => settings,
             "revision" or "before" => $"{old}",
-            "token" or "id" or "peer" => "99",
+            "token" or "id" or "peer" or "to" => "99",
             "ttl" or "due" => "1m",
             "command" => "true",
             "shell" => "bash",

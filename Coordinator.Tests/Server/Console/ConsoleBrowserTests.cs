@@ -14,7 +14,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     private const string OperatorToken = "crd_operator-of-this-test";
     private const string Markup = "<img src=x onerror=hit=1>\"'&<b>";
 
-    private readonly StateMachineGateway _group = new();
+    private readonly StateMachineGateway _group = new() { Instances = new() };
     private HttpTestSilo _silo = null!;
 
     public async Task InitializeAsync() => _silo = await HttpTestSilo.StartAsync(_group, options => options.OperatorToken = OperatorToken);
@@ -75,7 +75,8 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await page.GetByRole(AriaRole.Button, new() { Name = "Make leader…" }).Last.ClickAsync();
         await dialog.GetByRole(AriaRole.Button, new() { Name = "Hand over" }).ClickAsync();
 
-        await Expect(dialog).ToContainTextAsync("The leader did not resign within 10 s", new() { Timeout = 30_000 });
+        // The fake group ends each watch, so the server stops waiting for the leader immediately.
+        await Expect(dialog).ToContainTextAsync("The request stays in effect.");
         await Expect(page.Locator(".answer")).ToContainTextAsync("worker-1");
         await dialog.GetByRole(AriaRole.Button, new() { Name = "Force handover" }).ClickAsync();
         await Expect(page.Locator(".answer")).ToContainTextAsync("worker-3");
