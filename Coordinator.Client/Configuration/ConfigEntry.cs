@@ -52,6 +52,9 @@ public sealed record ConfigEntry
     /// <summary>Whether the server marked the value as secret.</summary>
     internal bool IsSecret { get; init; }
 
+    /// <summary>Whether the server left out the value, because the caller is not allowed to see secrets.</summary>
+    internal bool IsWithheld { get; init; }
+
     /// <summary>Whether the value is a secret in plaintext that the server would encrypt in a new write.</summary>
     internal bool NeedsEncryption { get; init; }
 
@@ -96,6 +99,7 @@ public sealed record ConfigEntry
         SessionId = entry.SessionId == 0 ? null : entry.SessionId,
         Position = LogPosition.Of(position),
         IsSecret = Settings.ReceivedSecrets.Note(entry),
+        IsWithheld = entry.Withheld,
         NeedsEncryption = entry.NeedsEncryption,
     };
 }

@@ -210,6 +210,6 @@ public partial class CoordinatorConfiguration
     private static Query Read(ReadOptions? options)
     {
         ConfigArgumentValidator.CheckRevision(options?.Revision);
-        return new Query { Serializable = options?.Consistency == ReadConsistency.Serializable };
+        return new Query { Serializable = options?.Consistency == ReadConsistency.Serializable, MarksWithheld = options?.MarksWithheld ?? false };
     }
 }

@@ -53,4 +53,7 @@ public sealed record ReadOptions
 
     /// <summary>Whether a snapshot lists lost values in <see cref="ConfigSnapshot.Lost"/> instead of failing.</summary>
     internal bool SkipsLost { get; init; }
+
+    /// <summary>Whether a listing sets <see cref="ConfigEntry.IsWithheld"/> instead of failing.</summary>
+    internal bool MarksWithheld { get; init; }
 }

@@ -21,6 +21,9 @@ internal sealed class ClientRolloutStore(CoordinatorConfiguration configuration)
     public async Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken) =>
         (await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false)).Entries;
 
+    public async Task<IReadOnlyList<ConfigEntry>> ListVisibleAsync(string prefix, CancellationToken cancellationToken) =>
+        (await configuration.SnapshotAsync(prefix, new ReadOptions { MarksWithheld = true }, cancellationToken).ConfigureAwait(false)).Entries;
+
     public async Task<long?> ExecuteAsync(
         IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken, ReleaseCheck? validation = null)
     {

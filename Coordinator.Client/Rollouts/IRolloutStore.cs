@@ -24,6 +24,9 @@ internal interface IRolloutStore
 
     Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken);
 
+    /// <summary>Lists records of rollouts for display, without the secrets that the caller cannot see.</summary>
+    Task<IReadOnlyList<ConfigEntry>> ListVisibleAsync(string prefix, CancellationToken cancellationToken) => ListAsync(prefix, cancellationToken);
+
     /// <summary>Executes a transaction.</summary>
     /// <param name="validation">
     /// A result that must still be current, or the call throws <c>ReleaseNotChecked</c>. It receives a warning if the

@@ -136,7 +136,7 @@ internal sealed class RolloutWorkflow(IRolloutStore store, TimeProvider time, Fu
             ? [one]
             : Enumerable.Range(0, groups).Select(group => ReleaseNames.FolderOfGroup(group, groups)))
         {
-            entries.AddRange(await store.ListAsync(folder + prefix, cancellationToken).ConfigureAwait(false));
+            entries.AddRange(await store.ListVisibleAsync(folder + prefix, cancellationToken).ConfigureAwait(false));
         }
         return [.. entries.Select(StoredRollout.Read).OfType<StoredRollout>().Where(rollout => rollout.State != RolloutState.Checking)];
     }

@@ -7,6 +7,7 @@ using Coordinator.Hosting;
 using Coordinator.Tests.Integrations.Configuration;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -26,6 +27,9 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
 
     /// <summary>An ordinary value, which proves that a search can find values.</summary>
     public const string Visible = "Pl8nVu3sB5yH";
+
+    /// <summary>The request header that satisfies the secrets policy at <see cref="ReaderAddress"/>.</summary>
+    public const string AuditorHeader = "X-Auditor";
 
     // The marker as text, as hexadecimal digits, and as Base64 at each of the three possible offsets.
     private static readonly string[] Spellings =
@@ -62,9 +66,14 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
         builder.Services.AddOptions<VaultOptions>().BindConfiguration("vault")
             .Validate(vault => vault.Fails ? throw new InvalidOperationException($"Cannot use {vault.Db}.") : true);
         builder.Services.AddScheduledJob<FailingJob>(Key, job => job.Schedule = "0 0 29 2 *");
+        builder.Services.AddAuthorizationBuilder()
+            .AddPolicy("everyone", policy => policy.RequireAssertion(_ => true))
+            .AddPolicy("operator", policy => policy.RequireAssertion(_ => false))
+            .AddPolicy("auditor", policy => policy.RequireAssertion(context => ((HttpContext)context.Resource!).Request.Headers.ContainsKey(AuditorHeader)));
         _app = builder.Build();
         _vault = _app.Services.GetRequiredService<IOptionsMonitor<VaultOptions>>();
         _app.MapCoordinator().AllowAnonymous();
+        _app.MapCoordinator(readPolicy: "everyone", writePolicy: "operator", "/readers", secretsPolicy: "auditor");
     }
 
     /// <summary>Other spellings of a secret setting, including at least one for each depth of the key.</summary>
@@ -79,6 +88,9 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
     public ConcurrentQueue<string> Traces { get; } = [];
 
     public string Address => $"{_app.Urls.Single()}/coordinator";
+
+    /// <summary>The endpoint whose callers do not satisfy the write policy.</summary>
+    public string ReaderAddress => $"{_app.Urls.Single()}/readers";
 
     public CoordinatorConfiguration Stored => _app.Services.GetRequiredService<CoordinatorClient>().Configuration;
 

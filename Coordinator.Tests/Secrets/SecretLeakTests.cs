@@ -37,7 +37,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
     private string Backup => Path.Combine(Folder, "backup");
 
     [Fact]
-    public async Task Only_explicit_reads_over_HTTP_return_the_secret()
+    public async Task Only_explicit_reads_over_HTTP_return_the_secret_and_none_to_the_read_policy()
     {
         await using MarkedSecretApplication app = new(ConnectionString, Folder);
         await app.StartAsync();
@@ -54,11 +54,9 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
                 .Select(field => $"?{field.Name}=true");
             foreach (string flag in flags.Prepend(""))
             {
-                using HttpRequestMessage request = new(
-                    new HttpMethod(route.Method), $"{app.Address}{path}{flag}{(name + flag == "GET /v1/config?watch=true" ? $"&from={old}" : "")}");
-                request.Content = route.Method is "GET" or "DELETE" ? null : new StringContent(BodyOf(name, old), Encoding.UTF8, "application/json");
-                using HttpResponseMessage response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-                Search(name + flag, $"{response} {await ReadAsync(response, isConfig: route.Template == "/v1/config")}");
+                string target = $"{path}{flag}{(name + flag == "GET /v1/config?watch=true" ? $"&from={old}" : "")}";
+                Search($"reader: {name}{flag}", await SendAsync(route, app.ReaderAddress + target));
+                Search(name + flag, await SendAsync(route, app.Address + target));
             }
         }
         using StringContent invalid = new($$"""{"then": tru, "value": "{{Marker}}"}""", Encoding.UTF8, "application/json");
@@ -70,6 +68,15 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
             ["GET /v1/config-history?secrets=true", "GET /v1/config/{name}", "GET /v1/config/{name}?sensitive=true", "GET /v1/config?secrets=true",
                 "GET /v1/config?watch=true", "POST /v1/txn"],
             _leaks.ToList());
+
+        async Task<string> SendAsync(HttpRoute route, string url)
+        {
+            using HttpRequestMessage request = new(new HttpMethod(route.Method), url);
+            string body = BodyOf($"{route.Method} {route.Template}", old);
+            request.Content = route.Method is "GET" or "DELETE" ? null : new StringContent(body, Encoding.UTF8, "application/json");
+            using HttpResponseMessage response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+            return $"{response} {await ReadAsync(response, isConfig: route.Template == "/v1/config")}";
+        }
     }
 
     [Fact]
@@ -167,6 +174,11 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
         await ShowAsync(page, "key/app%2FPassword");
         await page.GetByText("Reveal").ClickAsync();
         await Expect(page.Locator("main")).ToContainTextAsync(Password);
+
+        page = await chromium.OpenAsync(new Uri($"{app.ReaderAddress}/#/key/app%2FPassword"));
+        await Expect(page.Locator("main")).ToContainTextAsync("authorization policy \"auditor\" or \"operator\"");
+        await ShowAsync(page, "config/app%2F");
+        await Expect(page.Locator("tr", new() { HasText = "Password" })).ToContainTextAsync("secret");
     }
 
     [ChromiumFact]

@@ -44,7 +44,7 @@ internal static class ConsolePageEndpoint
             ServeFileAsync, page.RoutePattern, page.Order, new(page.Metadata.Where(item => !ReferenceEquals(item, Deferral))), page.DisplayName));
         try
         {
-            if (!await InApplicationHttpEndpoint.RejectIfUnconfiguredAsync(context) && await AuthorizeAsync(context))
+            if (!await EndpointAuthorizationCheck.RejectIfClosedAsync(context) && await AuthorizeAsync(context))
                 await InApplicationHttpEndpoint.ServeUnderPrefixAsync(context, ServeFileAsync);
         }
         finally

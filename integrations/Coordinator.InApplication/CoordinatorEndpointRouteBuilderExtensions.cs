@@ -21,9 +21,9 @@ public static class CoordinatorEndpointRouteBuilderExtensions
     /// application.
     /// </summary>
     /// <remarks>
-    /// All requests are rejected until you call <c>RequireAuthorization</c> or <c>AllowAnonymous</c> on the result, or
-    /// set a fallback authorization policy. Every authorized caller can read and change everything. The application
-    /// therefore logs a warning at startup unless the endpoint has a policy of its own.
+    /// All requests are rejected until you call <c>RequireAuthorization</c> with a policy or role, or
+    /// <c>AllowAnonymous</c>, on the result or on its route group. The application's default and fallback policies do
+    /// not count. Every authorized caller can read and change everything, including secrets.
     /// </remarks>
     /// <param name="endpoints">The endpoint route builder.</param>
     /// <param name="pattern">The route prefix. The default is <c>/coordinator</c>.</param>
@@ -43,26 +43,35 @@ public static class CoordinatorEndpointRouteBuilderExtensions
     /// <param name="endpoints">The endpoint route builder.</param>
     /// <param name="readPolicy">
     /// The name of the policy that every caller must satisfy. It allows reading and watching locks, jobs and settings,
-    /// including secret values.
+    /// except for secret values.
     /// </param>
     /// <param name="writePolicy">
     /// The name of the policy that a caller must also satisfy to acquire locks, change anything or download a snapshot.
+    /// It also reveals secret values.
     /// </param>
     /// <param name="pattern">The route prefix. The default is <c>/coordinator</c>.</param>
+    /// <param name="secretsPolicy">
+    /// The name of a policy that reveals secret values to a reader and allows no changes. By default, only
+    /// <paramref name="writePolicy"/> reveals them.
+    /// </param>
     /// <returns>A builder for configuring the endpoint.</returns>
     /// <exception cref="ArgumentException">
-    /// An argument is <see langword="null"/>, or a policy name is empty.
+    /// A required argument is <see langword="null"/>, or a policy name is empty.
     /// </exception>
     /// <exception cref="InvalidOperationException">The application does not host Coordinator.</exception>
     public static IEndpointConventionBuilder MapCoordinator(
-        this IEndpointRouteBuilder endpoints, string readPolicy, string writePolicy, [StringSyntax("Route")] string pattern = DefaultPattern)
+        this IEndpointRouteBuilder endpoints, string readPolicy, string writePolicy, [StringSyntax("Route")] string pattern = DefaultPattern,
+        string? secretsPolicy = null)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(readPolicy);
         ArgumentException.ThrowIfNullOrWhiteSpace(writePolicy);
-        return Map(endpoints, pattern, (readPolicy, writePolicy)).RequireAuthorization(readPolicy);
+        if (secretsPolicy is not null)
+            ArgumentException.ThrowIfNullOrWhiteSpace(secretsPolicy);
+
+        return Map(endpoints, pattern, new EndpointPolicies(writePolicy, secretsPolicy)).RequireAuthorization(readPolicy);
     }
 
-    private static IEndpointConventionBuilder Map(IEndpointRouteBuilder endpoints, string pattern, (string Read, string Write)? policies)
+    private static IEndpointConventionBuilder Map(IEndpointRouteBuilder endpoints, string pattern, EndpointPolicies? policies)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentNullException.ThrowIfNull(pattern);
@@ -73,8 +82,7 @@ public static class CoordinatorEndpointRouteBuilderExtensions
         ILogger log = services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLogMessages.Category);
         InApplicationHttpEndpoint pages = new(availability, endpoints, policies, log);
         // The endpoint's conventions are complete only after the application has started.
-        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(
-            () => EndpointPolicyWarningLogger.LogAsync(services, pages, log).GetAwaiter().GetResult());
+        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(() => EndpointAuthorizationCheck.LogIfClosed(services, pages, log));
         string route = $"{pattern.TrimEnd('/')}/{{**{ConsolePageEndpoint.PathParameter}}}";
         return new CombinedConventionBuilder(
             endpoints.Map(route, pages.ServeAsync).WithDisplayName("Coordinator").WithMetadata(pages),

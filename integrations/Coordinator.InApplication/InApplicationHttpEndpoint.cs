@@ -2,38 +2,24 @@ using System.Security.Claims;
 using Coordinator.Contracts;
 using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
-using Coordinator.Server.Http;
 using Coordinator.Server.Instances;
 using Coordinator.Silo.Http;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
 namespace Coordinator.InApplication;
 
 /// <summary>
 /// Serves Coordinator's console and its HTTP and WebSocket interfaces as an endpoint of the application. All requests
-/// are rejected until the application has configured authorization.
+/// are rejected until the application has chosen its authorization (<see cref="EndpointAuthorizationCheck"/>).
 /// </summary>
-/// <param name="policies">
-/// The names of the read and write policies, or null if every caller can change everything.
-/// </param>
+/// <param name="policies">The policies for changes and secrets, or null if every caller has all permissions.</param>
 internal sealed class InApplicationHttpEndpoint(
-    InstanceAvailabilityTracker availability, IEndpointRouteBuilder endpoints, (string Read, string Write)? policies, ILogger log)
+    InstanceAvailabilityTracker availability, IEndpointRouteBuilder endpoints, EndpointPolicies? policies, ILogger log)
 {
-    private const string Forgotten =
-        "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization() "
-        + "with a policy that admits only operators. To allow everyone who can reach it, call .AllowAnonymous() instead.";
-
-    /// <summary>
-    /// The key that ASP.NET Core adds to <c>HttpContext.Items</c> when the authorization middleware has processed the
-    /// endpoint.
-    /// </summary>
-    private const string AuthorizationRan = "__AuthorizationMiddlewareWithEndpointInvoked";
-
     /// <summary>The claims that name a user. By default, ASP.NET Core maps none of them to the user's name.</summary>
     private static readonly string[] UserClaims = ["preferred_username", ClaimTypes.Email, "email", "name", ClaimTypes.NameIdentifier, "sub"];
 
@@ -41,19 +27,10 @@ internal sealed class InApplicationHttpEndpoint(
 
     public async Task ServeAsync(HttpContext context)
     {
-        if (await RejectIfUnconfiguredAsync(context))
+        if (await EndpointAuthorizationCheck.RejectIfClosedAsync(context))
             return;
         context.Features.Set(await CallerOfAsync(context));
         await ServeUnderPrefixAsync(context, PipelineOf(availability.Running?.Host).Serve);
-    }
-
-    /// <summary>Writes an error and returns true if the application has not configured authorization.</summary>
-    public static async Task<bool> RejectIfUnconfiguredAsync(HttpContext context)
-    {
-        if (await IsAuthorizationConfiguredAsync(context.GetEndpoint()!, context))
-            return false;
-        await ProblemDetailsWriter.WriteAsync(context, ErrorCode.PermissionDenied, Forgotten);
-        return true;
     }
 
     /// <summary>Runs a handler that expects paths without the route prefix.</summary>
@@ -78,25 +55,33 @@ internal sealed class InApplicationHttpEndpoint(
 
     private async Task<Caller> CallerOfAsync(HttpContext context)
     {
-        bool isReadOnly = policies is var (_, write) && !await context.SatisfiesAsync(await context.GetPolicyAsync(write));
+        string? satisfied = await FindSatisfiedPolicyAsync(context);
         // An anonymous endpoint does not depend on a sign-in.
         SignInRevalidator? signIn = context.GetEndpoint()!.Metadata.GetMetadata<IAllowAnonymous>() is null
-            ? SignInRevalidator.For(context, isReadOnly ? null : policies?.Write, log) : null;
+            ? SignInRevalidator.For(context, satisfied, log) : null;
         Identity identity = Caller.Of(context).Identity;
         string? user = identity.Name.Length == 0 && context.User.Identity is { IsAuthenticated: true }
             ? UserClaims.SelectMany(context.User.FindAll).Select(claim => claim.Value).FirstOrDefault(Caller.IsUsable)
             : null;
-        return new Caller(identity, signIn is null ? null : signIn.IsStillValidAsync) { IsReadOnly = isReadOnly, User = user, Client = user ?? "" };
+        return new Caller(identity, signIn is null ? null : signIn.IsStillValidAsync)
+        {
+            IsReadOnly = satisfied != policies?.Write,
+            MissingSecretsPolicy = satisfied is null ? policies?.DescribeRevealing() : null,
+            User = user,
+            Client = user ?? "",
+        };
     }
 
-    /// <summary>
-    /// Returns whether the application has configured authorization for the endpoint. This method does not evaluate the
-    /// policy, because ASP.NET Core enforces it before it calls the endpoint.
-    /// </summary>
-    private static async Task<bool> IsAuthorizationConfiguredAsync(Endpoint endpoint, HttpContext context) =>
-        endpoint.Metadata.GetMetadata<IAuthorizeData>() is not null || endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null
-        || (context.Items.ContainsKey(AuthorizationRan)
-            && await context.RequestServices.GetRequiredService<IAuthorizationPolicyProvider>().GetFallbackPolicyAsync() is not null);
+    /// <summary>Returns the name of the strongest policy that the caller satisfies, or null for a mere reader.</summary>
+    private async Task<string?> FindSatisfiedPolicyAsync(HttpContext context)
+    {
+        foreach (string? name in (string?[])[policies?.Write, policies?.Secrets])
+        {
+            if (name is not null && await context.SatisfiesAsync(await context.GetPolicyAsync(name)))
+                return name;
+        }
+        return null;
+    }
 
     private static int LengthOf(string path, int segments)
     {

@@ -13,8 +13,8 @@ namespace Coordinator.InApplication;
 /// request then ends when its token or cookie expires, or when the application revokes the sign-in or the permission.
 /// </summary>
 /// <param name="schemes">The authentication schemes that authenticated the request.</param>
-/// <param name="writePolicy">A policy that the user must continue to satisfy in addition to the endpoint's.</param>
-internal sealed class SignInRevalidator(HttpContext request, string[] schemes, DateTimeOffset? expires, string? writePolicy, ILogger log)
+/// <param name="furtherPolicy">A policy that the user must continue to satisfy in addition to the endpoint's.</param>
+internal sealed class SignInRevalidator(HttpContext request, string[] schemes, DateTimeOffset? expires, string? furtherPolicy, ILogger log)
 {
     private readonly TimeProvider _time = ClientApiServiceResolver.TimeOf(request);
     private readonly long _begunAt = ClientApiServiceResolver.TimeOf(request).GetTimestamp();
@@ -25,10 +25,10 @@ internal sealed class SignInRevalidator(HttpContext request, string[] schemes, D
     /// <summary>
     /// Creates the check for a request, or returns null if no authentication handler has signed it in.
     /// </summary>
-    public static SignInRevalidator? For(HttpContext request, string? writePolicy, ILogger log) =>
+    public static SignInRevalidator? For(HttpContext request, string? furtherPolicy, ILogger log) =>
         request.Features.Get<IAuthenticateResultFeature>()?.AuthenticateResult is { Succeeded: true, Ticket: var ticket }
             // ASP.NET Core joins the names when a policy uses several schemes.
-            ? new SignInRevalidator(request, ticket.AuthenticationScheme.Split(';'), ticket.Properties.ExpiresUtc, writePolicy, log)
+            ? new SignInRevalidator(request, ticket.AuthenticationScheme.Split(';'), ticket.Properties.ExpiresUtc, furtherPolicy, log)
             : null;
 
     /// <summary>Returns whether the sign-in is still valid. A result is reused for half a check interval.</summary>
@@ -90,7 +90,7 @@ internal sealed class SignInRevalidator(HttpContext request, string[] schemes, D
             return null;
         copy.User = new ClaimsPrincipal(identities);
         return (await copy.GetEndpointPolicyAsync() is not { } policy || await copy.SatisfiesAsync(policy))
-            && (writePolicy is null || await copy.SatisfiesAsync(await copy.GetPolicyAsync(writePolicy)));
+            && (furtherPolicy is null || await copy.SatisfiesAsync(await copy.GetPolicyAsync(furtherPolicy)));
     }
 
     private DefaultHttpContext Copy()

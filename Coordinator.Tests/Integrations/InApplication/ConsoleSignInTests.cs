@@ -34,7 +34,7 @@ public sealed partial class ConsoleSignInTests(PostgresServer server, ChromiumFi
             .. HttpTestSilo.CreateRouter().Routes.Select(route => (route.Method, Parameter().Replace(route.Template, "1"))),
             ("GET", ""), ("GET", "/"), ("POST", "/"), ("GET", "/v1/connect"), ("GET", "/console/1/unknown.js"), ("PUT", "/console/1/main.js"),
         ];
-        foreach (string prefix in (string[])["/Bearer", "/fallback", "/group/inner"])
+        foreach (string prefix in (string[])["/Bearer", "/named", "/group/inner"])
         {
             foreach ((string method, string path) in routes)
             {
@@ -104,9 +104,9 @@ public sealed partial class ConsoleSignInTests(PostgresServer server, ChromiumFi
         WebApplication app = builder.Build();
         foreach (string scheme in (string[])["Bearer", "Negotiate", "Cookies"])
             app.MapCoordinator($"/{scheme}").WithName(scheme).RequireAuthorization(rule => rule.AddAuthenticationSchemes(scheme).RequireAuthenticatedUser());
-        app.MapCoordinator("/fallback");
+        app.MapCoordinator("/named").RequireAuthorization("user");
         app.MapGroup("/group").RequireAuthorization().MapCoordinator("user", "user", "inner");
-        app.MapCoordinator("/elsewhere").RequireHost("admin.example.com");
+        app.MapCoordinator("/elsewhere").RequireAuthorization("user").RequireHost("admin.example.com");
         app.MapGet("/Account/Login", () => Results.SignIn(new(new ClaimsIdentity([new Claim(ClaimTypes.Name, "olaf")], "Cookies")), null, "Cookies"))
             .AllowAnonymous();
         await app.StartAsync();

@@ -36,14 +36,21 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
         await using WebApplication app = await StartAsync(app =>
         {
             app.MapCoordinator();
-            app.MapCoordinator("/users").RequireAuthorization();
+            app.MapCoordinator("/users").RequireAuthorization("user");
+            app.MapCoordinator("/role").RequireAuthorization(new AuthorizeAttribute { Roles = "olaf" });
+            app.MapGroup("/staff").RequireAuthorization("operator").MapCoordinator();
             app.MapGroup("/operators").MapCoordinator("locks").RequireAuthorization("operator");
             app.MapCoordinator("/all").AllowAnonymous();
         });
-        Assert.Matches("default authorization policy .* at /users/", await _logs.FirstAsync(4530).WaitAsync(WaitTimeout));
         (HttpStatusCode status, string text) = await RequestAsync(app, "/coordinator/v1/config", "vera");
         Assert.Equal(HttpStatusCode.Forbidden, status);
-        Assert.Contains("app.MapCoordinator().RequireAuthorization()", text, StringComparison.Ordinal);
+        Assert.Contains("app.MapCoordinator().RequireAuthorization(", text, StringComparison.Ordinal);
+
+        foreach (string prefix in (string[])["/role", "/staff/coordinator"])
+        {
+            Assert.Equal(HttpStatusCode.Forbidden, (await RequestAsync(app, $"{prefix}/v1/config", "vera")).Status);
+            Assert.Equal(HttpStatusCode.OK, (await RequestAsync(app, $"{prefix}/v1/config", "olaf")).Status);
+        }
 
         Assert.Equal(HttpStatusCode.Unauthorized, (await RequestAsync(app, "/users/v1/config")).Status);
         Assert.Equal(HttpStatusCode.OK, (await RequestAsync(app, "/users/v1/config", "vera")).Status);
@@ -57,13 +64,28 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_fallback_policy_counts_as_authorization_and_logs_a_warning()
+    public async Task The_default_and_fallback_policies_admit_no_user()
     {
         await using WebApplication app = await StartAsync(
-            app => app.MapCoordinator(), options => options.FallbackPolicy = new AuthorizationPolicyBuilder().RequireAuthenticatedUser().Build());
-        Assert.Matches("fallback authorization policy .* at /coordinator/", await _logs.FirstAsync(4530).WaitAsync(WaitTimeout));
-        Assert.Equal(HttpStatusCode.Unauthorized, (await RequestAsync(app, "/coordinator/v1/config")).Status);
-        Assert.Equal(HttpStatusCode.OK, (await RequestAsync(app, "/coordinator/v1/config", "vera")).Status);
+            app =>
+            {
+                app.MapCoordinator("/fallback");
+                app.MapCoordinator("/default").RequireAuthorization();
+                app.MapCoordinator("/scheme").RequireAuthorization(new AuthorizeAttribute { AuthenticationSchemes = "test" });
+                app.MapGroup("/group").RequireAuthorization().MapCoordinator("");
+            },
+            options => options.FallbackPolicy = new AuthorizationPolicyBuilder().RequireAuthenticatedUser().Build());
+
+        Assert.Matches("/.* rejects all requests.*RequireAuthorization", await _logs.FirstAsync(4539).WaitAsync(WaitTimeout));
+        foreach (string prefix in (string[])["/fallback", "/default", "/scheme", "/group"])
+        {
+            foreach (string path in (string[])["/", "/v1/config", "/v1/connect", "/v1/groups/0/snapshot"])
+            {
+                (HttpStatusCode status, string text) = await RequestAsync(app, prefix + path, "vera", accept: "text/html");
+                Assert.Equal((prefix, path, HttpStatusCode.Forbidden), (prefix, path, status));
+                Assert.Contains("no authorization policy of its own", text, StringComparison.Ordinal);
+            }
+        }
     }
 
     [Fact]
@@ -88,7 +110,7 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
         Assert.Equal((HttpStatusCode.OK, "1"), await RequestAsync(app, "/coordinator/v1/config/a", "olaf"));
         Assert.Contains("\"readOnly\":true", (await RequestAsync(app, "/coordinator/v1/access/me", "vera")).Text, StringComparison.Ordinal);
         Assert.DoesNotContain("readOnly", (await RequestAsync(app, "/coordinator/v1/access/me", "olaf")).Text, StringComparison.Ordinal);
-        Assert.False(_logs.FirstAsync(4530).IsCompleted);
+        Assert.False(_logs.FirstAsync(4539).IsCompleted);
     }
 
     [Fact]
@@ -177,7 +199,7 @@ public class InApplicationConsoleTests(PostgresServer server) : InApplicationTes
             Request.Headers[UserHeader] is not [{ } user] ? AuthenticateResult.NoResult()
             : revoked.ContainsKey(user) ? SignOut()
             : AuthenticateResult.Success(new AuthenticationTicket(
-                new ClaimsPrincipal(new ClaimsIdentity([new Claim(ClaimTypes.Name, user)], Scheme.Name)), Scheme.Name)));
+                new ClaimsPrincipal(new ClaimsIdentity([new Claim(ClaimTypes.Name, user), new Claim(ClaimTypes.Role, user)], Scheme.Name)), Scheme.Name)));
 
         // ASP.NET Core Identity also deletes its cookie through the accessor when a security stamp has changed.
         private AuthenticateResult SignOut()

@@ -110,6 +110,7 @@ function problem(error) {
       h('small', null, error.message),
     );
   }
+  if (error.code === 'PermissionDenied' && error.message.includes('authorization policy')) return note('warn', error.message);
   // An application's own authorization responds without an error code.
   if (error.code === 'PermissionDenied' || (error.status === 403 && error.code === 'Unknown'))
     return note('warn', 'You do not have permission to view this page. ', h('a', { href: link('access') }, 'View your permissions'));

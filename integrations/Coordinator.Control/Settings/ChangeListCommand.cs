@@ -33,7 +33,10 @@ internal static class ChangeListCommand
                 throw new ArgumentException("--at requires a key. For a prefix, use --since and --until, or \"config ls --at\".");
 
             if (isPrefix)
-                changes = await ReadAsync(client.Configuration, new() { Prefix = name, FromUnixMs = UnixMsOf(from), ToUnixMs = UnixMsOf(to) }, cancelled);
+            {
+                ListConfigHistory list = new() { Prefix = name, FromUnixMs = UnixMsOf(from), ToUnixMs = UnixMsOf(to) };
+                changes = await ReadAsync(client.Configuration, list, SecretMask.MarksWithheld(parsed), cancelled);
+            }
             if (then is not null)
             {
                 long revision = await client.Configuration.FindRevisionAsync(then.Value, name, cancelled);
@@ -73,10 +76,11 @@ internal static class ChangeListCommand
     public static async Task<List<ConfigChangeOutput>> ReadKeyAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled)
     {
         ConfigArgumentValidator.CheckKey(key);
-        return await ReadAsync(configuration, new ListConfigHistory { Prefix = key, IsKey = true }, cancelled);
+        return await ReadAsync(configuration, new ListConfigHistory { Prefix = key, IsKey = true }, marksWithheld: false, cancelled);
     }
 
-    private static async Task<List<ConfigChangeOutput>> ReadAsync(CoordinatorConfiguration configuration, ListConfigHistory list, CancellationToken cancelled)
+    private static async Task<List<ConfigChangeOutput>> ReadAsync(
+        CoordinatorConfiguration configuration, ListConfigHistory list, bool marksWithheld, CancellationToken cancelled)
     {
         ConfigArgumentValidator.CheckPrefix(list.Prefix);
         GroupRoutingKey scope = list.IsKey ? GroupRoutingKey.Of(list.Prefix) : GroupRoutingKey.OfPrefix(list.Prefix);
@@ -85,7 +89,7 @@ internal static class ChangeListCommand
         do
         {
             (list.BeforeRevision, list.BeforeKey) = changes is [.., var last] ? (last.Revision ?? 0, last.Key) : (0, "");
-            page = await configuration.QueryAsync(new Query { ListConfigHistory = list.Clone() }, scope, cancelled);
+            page = await configuration.QueryAsync(new Query { ListConfigHistory = list.Clone(), MarksWithheld = marksWithheld }, scope, cancelled);
             changes.AddRange(page.ConfigChanges.Select(ToOutput));
         }
         while (page.More && (list.IsKey || changes.Count < MaxChangesOfPrefix));

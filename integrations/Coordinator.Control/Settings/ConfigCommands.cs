@@ -222,7 +222,7 @@ internal static class ConfigCommands
             SecretMask mask = SecretMask.ForOutput(parsed);
             long? revision = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), cancelled);
             await foreach (ConfigEntry entry in client.Configuration.ListAsync(
-                parsed.GetRequiredValue(prefix), new ReadOptions { Revision = revision }, cancelled))
+                parsed.GetRequiredValue(prefix), new ReadOptions { Revision = revision, MarksWithheld = SecretMask.MarksWithheld(parsed) }, cancelled))
             {
                 ConfigEntryOutput shown = mask.Apply(ConfigEntryOutput.Of(entry));
                 if (isJson)

@@ -14,7 +14,7 @@ internal sealed record ConfigEntryOutput(
 {
     public const int MaxCharacters = 100;
 
-    /// <summary>True if a <see cref="SecretMask"/> removed the value, and otherwise null.</summary>
+    /// <summary>True if the server or a <see cref="SecretMask"/> removed the value, and otherwise null.</summary>
     public bool? Hidden { get; init; }
 
     [JsonIgnore]
@@ -35,12 +35,13 @@ internal sealed record ConfigEntryOutput(
     {
         string? text = Utf8.IsValid(entry.Value.Span) ? entry.GetString() : null;
         bool isBinary = text is null && !SecretKey.IsEncrypted(entry.Value.Span);
-        return new ConfigEntryOutput(
+        ConfigEntryOutput output = new(
             entry.Key, text, isBinary ? Convert.ToBase64String(entry.Value.Span) : null, entry.ContentType, entry.Version, entry.CreateRevision,
             entry.ModifyRevision, entry.ModifiedAt, entry.SessionId)
         {
             IsSecret = entry.IsSecret,
         };
+        return entry.IsWithheld ? SecretMask.Hide(output) : output;
     }
 
     public static string Shorten(string value) => value.Length > MaxCharacters ? string.Concat(value.AsSpan(0, MaxCharacters), "…") : value;

@@ -25,6 +25,9 @@ internal sealed class SecretMask(bool hidesMarked, bool hidesLookalikes)
     /// <summary>Returns the mask for output that hides all secrets even if it is redirected.</summary>
     public static SecretMask Strict(ParseResult parsed) => For(parsed, isTerminal: true, hasAllValues: false);
 
+    /// <summary>Returns whether a listing marks the secrets that the server withholds, instead of failing.</summary>
+    public static bool MarksWithheld(ParseResult parsed) => !parsed.GetValue(Option);
+
     public static ConfigEntryOutput Hide(ConfigEntryOutput entry) => entry with { Value = null, ValueBase64 = null, Hidden = true };
 
     public ConfigEntryOutput Apply(ConfigEntryOutput entry) =>

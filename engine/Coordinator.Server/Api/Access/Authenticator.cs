@@ -45,6 +45,7 @@ internal sealed class Authenticator(
         // flag only if an operator exists, because otherwise no caller could install the first policy.
         caller.Identity.Admitted = options.RequireAuthentication && HasOperator && !caller.Identity.Operator;
         caller.IsReadOnly = context.Features.Get<Caller>() is { IsReadOnly: true };
+        caller.MissingSecretsPolicy = context.Features.Get<Caller>()?.MissingSecretsPolicy;
 
         // A GET request changes nothing, and the changes on a WebSocket belong to sessions.
         caller.Client = HttpMethods.IsGet(context.Request.Method) ? "" : Caller.ClientOf(context.Request);

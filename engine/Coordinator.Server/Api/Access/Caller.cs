@@ -62,6 +62,12 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     /// </summary>
     public bool IsReadOnly { get; set; }
 
+    /// <summary>
+    /// The quoted names of the hosting application's policies that would reveal secret values to the caller, or null if
+    /// the caller is allowed to see them.
+    /// </summary>
+    public string? MissingSecretsPolicy { get; set; }
+
     /// <summary>The rejection of a request that is not a read, or null if the caller can send such requests.</summary>
     public (ErrorCode Code, string Message)? WriteRejection => IsReadOnly ? (ErrorCode.PermissionDenied, ReadOnly) : null;
 
@@ -69,6 +75,14 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
 
     /// <summary>Creates the caller of one connection of the hosting application.</summary>
     public static Caller OfApplication() => new(Orleans.Identity) { IsApplication = true };
+
+    /// <summary>Returns a copy that can read secrets, for a request whose response contains no values.</summary>
+    public Caller WithSecrets()
+    {
+        var copy = (Caller)MemberwiseClone();
+        copy.MissingSecretsPolicy = null;
+        return copy;
+    }
 
     public Task<bool> IsStillValidAsync(CancellationToken abandoned) =>
         isStillGood is null ? Task.FromResult(true) : isStillGood(abandoned);

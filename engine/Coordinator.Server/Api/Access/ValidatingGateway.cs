@@ -272,8 +272,19 @@ internal sealed class ValidatingGateway(
             ErrorCode.PermissionDenied => new QueryAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, query) },
             ErrorCode.Ok when query.ListConfig is { CountOnly: true } count =>
                 new QueryAnswer(response) { SecretPrefixes = _secrets.PrefixesAround(count.Prefix) },
-            _ => _secrets.Reveal(response, showsSecrets),
+            _ => Withhold(query, _secrets.Reveal(response, showsSecrets), caller),
         };
+    }
+
+    private QueryAnswer Withhold(Query query, QueryAnswer response, Caller caller)
+    {
+        if (caller.MissingSecretsPolicy is not { } policy)
+            return response;
+
+        QueryAnswer visible = new SecretWithholder(_secrets, policy).Apply(query, response);
+        if (visible.Error != response.Error)
+            rejections?.Note(caller, query.QueryCase, visible.Error);
+        return visible;
     }
 
     public Task<KeepAliveAnswer> KeepAliveAsync(int group, long sessionId, Caller caller, CancellationToken abandoned) => RequestAsync(
@@ -363,9 +374,7 @@ internal sealed class ValidatingGateway(
             while (await NextPageAsync() is { } page)
             {
                 rejections?.Note(caller, watch.WatchCase, page.Error);
-                yield return page.Error == ErrorCode.PermissionDenied
-                    ? new WatchPage(page) { Message = PermissionDeniedMessageBuilder.Of(caller, watch) }
-                    : page;
+                yield return page;
                 if (page.Error != ErrorCode.Ok)
                     yield break;
             }
@@ -390,7 +399,7 @@ internal sealed class ValidatingGateway(
         Task<WatchPage?> NextPageAsync() => AskForPageAsync(async group =>
         {
             pages ??= group.WatchAsync(watch, abandoned).GetAsyncEnumerator(abandoned);
-            return await pages.MoveNextAsync() ? _secrets.Reveal(pages.Current) : null;
+            return await pages.MoveNextAsync() ? Describe(watch, pages.Current, caller) : null;
         });
 
         Task<WatchPage?> AskForPageAsync(Func<GroupGateway, Task<WatchPage?>> ask) => RequestAsync(
@@ -403,6 +412,16 @@ internal sealed class ValidatingGateway(
                 return (ErrorCode.Internal, "An internal server error occurred while processing the watch.");
             },
             abandoned);
+    }
+
+    /// <summary>Explains a denial, or decrypts the values that the caller is allowed to see.</summary>
+    private WatchPage Describe(Watch watch, WatchPage page, Caller caller)
+    {
+        if (page.Error == ErrorCode.PermissionDenied)
+            return new WatchPage(page) { Message = PermissionDeniedMessageBuilder.Of(caller, watch) };
+
+        WatchPage revealed = _secrets.Reveal(page);
+        return caller.MissingSecretsPolicy is { } policy ? new SecretWithholder(_secrets, policy).Apply(revealed) : revealed;
     }
 
     /// <summary>Validates a watch, charges it to the caller's quota, and selects its group.</summary>

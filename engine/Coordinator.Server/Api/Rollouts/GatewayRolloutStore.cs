@@ -30,15 +30,19 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
     public async Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken) =>
         (await SnapshotAsync(prefix, revision: 0, cancellationToken)).Entries;
 
+    public async Task<IReadOnlyList<ConfigEntry>> ListVisibleAsync(string prefix, CancellationToken cancellationToken) =>
+        (await SnapshotAsync(prefix, revision: 0, cancellationToken, marksWithheld: true)).Entries;
+
     /// <summary>Reads the retained values at a revision, or the current values if the revision is 0.</summary>
-    public async Task<ConfigSnapshot> SnapshotAsync(string prefix, long revision, CancellationToken cancellationToken)
+    public async Task<ConfigSnapshot> SnapshotAsync(string prefix, long revision, CancellationToken cancellationToken, bool marksWithheld = false)
     {
         List<ConfigEntry> entries = [];
         ListConfig list = new() { Prefix = prefix, Limit = Limits.PageItemsMax, Revision = revision, History = revision != 0, SkipLost = revision != 0 };
         QueryAnswer page;
         do
         {
-            page = Checked(await gateway.QueryAsync(null, new Query { ListConfig = list.Clone() }, caller, cancellationToken, isCounted: IsCounted));
+            Query query = new() { ListConfig = list.Clone(), MarksWithheld = marksWithheld };
+            page = Checked(await gateway.QueryAsync(null, query, caller, cancellationToken, isCounted: IsCounted));
             entries.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)));
             if (list.Revision == 0)
                 list.Revision = page.Position?.Revision ?? 0;

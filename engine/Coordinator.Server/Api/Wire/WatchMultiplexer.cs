@@ -60,7 +60,7 @@ internal sealed class WatchMultiplexer(ValidatingGateway gateway)
 
     private async Task<Queue<WatchPage>> FollowAsync(Watcher watcher, CancellationToken abandoned)
     {
-        WatchQuery question = new(watcher.Subject.Group, watcher.Next);
+        WatchQuery question = watcher.Subject with { Watch = watcher.Next };
         TaskCompletionSource<IReadOnlyList<WatchPage>> left = new(TaskCreationOptions.RunContinuationsAsynchronously);
         WatcherGroup? begun = null;
         lock (_lock)
@@ -189,7 +189,8 @@ internal sealed class WatchMultiplexer(ValidatingGateway gateway)
         return position.Next();
     }
 
-    internal sealed record WatchQuery(int Group, Watch Watch);
+    /// <param name="MissingSecretsPolicy">Separates callers that have one identity but see different values.</param>
+    internal sealed record WatchQuery(int Group, Watch Watch, string? MissingSecretsPolicy);
 
     /// <summary>
     /// A set of watchers that share one query. The set stays registered while it has members. Its cancellation token is
@@ -222,7 +223,7 @@ internal sealed class WatchMultiplexer(ValidatingGateway gateway)
         /// Identifies the watched data and the caller, but not the position in the event history. Watchers can share a
         /// query if their subjects are equal.
         /// </summary>
-        public WatchQuery Subject { get; } = new(group, SubjectOf(watch));
+        public WatchQuery Subject { get; } = new(group, SubjectOf(watch), caller.MissingSecretsPolicy);
 
         /// <summary>
         /// The watch request that fetches the next changes. The request starts after the last delivered batch of

@@ -8,6 +8,11 @@ const RETRY_MS = 1500;
 /** Calls `onEvent` with each event's name and data until `signal` is aborted. */
 export async function follow(path, query, signal, onEvent) {
   let last = null;
+  /** A stream fails at a secret that the viewer is not allowed to see. The view reloads, and the stream restarts. */
+  const skipSecret = () => {
+    last = null;
+    onEvent('change', '{}');
+  };
   while (!signal.aborted) {
     try {
       const response = await fetch(address(path, query), {
@@ -17,11 +22,13 @@ export async function follow(path, query, signal, onEvent) {
       });
       // After 410 the history is compacted, so restart from the present. The view's own reads report permanent errors.
       if (response.status === 410) last = null;
+      else if (response.status === 403 && last !== null) skipSecret();
       else if (response.status >= 400 && response.status < 500 && response.status !== 429) return;
       if (response.ok) {
         for await (const event of eventsOf(response.body)) {
           last = event.id ?? last;
           if (event.name !== 'progress' && event.name !== 'error') onEvent(event.name, event.data);
+          else if (event.data.includes('"PermissionDenied"')) skipSecret();
         }
       }
     } catch {

@@ -26,10 +26,8 @@ internal static partial class InstanceLogMessages
     [LoggerMessage(4500, LogLevel.Information, "This instance joined the cluster at {Address}", EventName = "TakesPart")]
     public static partial void Joined(ILogger log, string address);
 
-    [LoggerMessage(4530, LogLevel.Warning,
-        "Every user that the application's {Policy} authorization policy admits can read all settings and break all locks at {Route}. "
-        + "Pass a policy for operators to RequireAuthorization, or read and write policies to MapCoordinator")]
-    public static partial void EveryUserAdministers(ILogger log, string? route, string policy);
+    [LoggerMessage(4539, LogLevel.Error, "The Coordinator endpoint {Route} rejects all requests. {Why}")]
+    public static partial void EndpointClosed(ILogger log, string? route, string why);
 
     [LoggerMessage(4531, LogLevel.Warning, "The sign-in of an open connection could not be checked again. The connection stays open until the sign-in expires")]
     public static partial void SignInNotChecked(ILogger log, Exception exception);

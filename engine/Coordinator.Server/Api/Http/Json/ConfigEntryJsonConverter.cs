@@ -28,11 +28,12 @@ internal sealed class ConfigEntryJsonConverter : JsonConverter<ConfigEntryJson>
             writer.WriteNullValue();
             return;
         }
+        bool isHidden = value.IsHidden || entry.Withheld;
         writer.WriteStartObject();
         writer.WriteString(value.IsFolder ? "folder" : "key", entry.Key);
         if (!value.IsFolder)
-            WriteState(writer, value.Sessions, entry, value.WithValue && !value.IsHidden);
-        if (value.IsHidden)
+            WriteState(writer, value.Sessions, entry, value.WithValue && !isHidden);
+        if (isHidden)
             writer.WriteBoolean("secret", true);
         else if (entry.HasValueBytes && !value.WithValue)
             writer.WriteNumber("valueBytes", entry.ValueBytes);

@@ -128,7 +128,8 @@ internal sealed class ConfigEndpoints(ValidatingGateway gateway, EventStreamServ
         list.Revision = revision;
         bool marksSensitive = fields.Flag("sensitive") ?? false;
         bool showsSecrets = fields.Choice("secrets", "false", "true") == "true";
-        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListConfig = list }, fields, showsSecrets) is { } response
+        Query query = new() { ListConfig = list, MarksWithheld = !showsSecrets };
+        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields, showsSecrets) is { } response
             && !ETagHelper.TryRespondNotModified(context, ETagHelper.OfListing(response.Position.Revision)))
         {
             IEnumerable<ConfigEntryJson> entries = response.Entries.Select(entry =>

@@ -36,7 +36,8 @@ internal sealed class ConfigHistoryEndpoints(ValidatingGateway gateway, HttpInte
             Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
         };
         bool showsSecrets = fields.Flag("secrets") ?? false;
-        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, new Query { ListConfigHistory = list }, fields) is not { } response)
+        Query query = new() { ListConfigHistory = list, MarksWithheld = !showsSecrets };
+        if (await HttpQueryExecutor.ExecuteAsync(context, gateway, query, fields) is not { } response)
             return;
         IEnumerable<PastConfigChangeJson> changes = response.ConfigChanges.Select(change => new PastConfigChangeJson(
             change.Entry.Key, change.Entry.ModifyRevision, JsonValueFormatter.Time(change.Entry.ModifyUnixMs), change.Author.Length > 0 ? change.Author : null,

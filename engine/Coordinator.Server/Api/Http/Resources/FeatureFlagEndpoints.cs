@@ -23,7 +23,9 @@ internal sealed class FeatureFlagEndpoints(ValidatingGateway gateway, HttpInterf
         string prefix = PrefixIn(fields);
         await RolloutEndpoints.RespondAsync(context, fields, ResponseJsonContext.Default.FeatureFlagListJson, async () =>
         {
-            FeatureFlagInventory flags = await FeatureFlagInventory.ReadAsync(StoreFor(context), prefix, isOffline: false, context.RequestAborted);
+            // A flag can share a key with a secret. The response has only the IDs and states of the flags.
+            GatewayRolloutStore store = new(gateway, ClientApiServiceResolver.CallerOf(context).WithSecrets());
+            FeatureFlagInventory flags = await FeatureFlagInventory.ReadAsync(store, prefix, isOffline: false, context.RequestAborted);
             return FeatureFlagListJson.Of(flags);
         });
     }

@@ -56,7 +56,7 @@ internal sealed class SearchEndpoints(ValidatingGateway gateway)
         await SearchAsync(context, fields, find.Prefix, (from, limit) =>
         {
             (find.AfterKey, find.Limit) = (from.Name, limit);
-            return new Query { FindKeys = find };
+            return new Query { FindKeys = find, MarksWithheld = true };
         }, response => response.Entries.Count, responses => new(Keys: responses.SelectMany(
             response => response.Entries, (response, entry) => ToJson(gateway.SessionsOf(response.Position), entry))));
     }
