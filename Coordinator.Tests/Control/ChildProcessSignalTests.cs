@@ -67,6 +67,28 @@ public sealed class ChildProcessSignalTests(InProcessGroupFixture group) : IClas
         Assert.Null(await group.Client.Locks.DescribeAsync("signals/a"));
     }
 
+    [Fact]
+    public async Task A_leader_stops_its_command_on_request_and_resigns_after_the_command_has_exited()
+    {
+        string file = Path.Combine(_folder, "leader");
+        const string Script = """
+            trap 'echo > "$0.stopping"; until [ -e "$0.done" ]; do sleep 0.05; done; exit 0' TERM
+            echo > "$0"
+            sleep 300 & wait
+            """;
+        using Process leader = Program(isMac: false).Start("elect", "signals/e", "--", "sh", "-c", Script, file);
+        await ReadAsync(file, leader);
+
+        await group.Client.Elections.RequestReleaseAsync("signals/e", "test");
+        await ReadAsync($"{file}.stopping", leader);
+        Assert.NotNull(await group.Client.Elections.GetLeaderAsync("signals/e"));
+        await File.WriteAllTextAsync($"{file}.done", "");
+        await leader.WaitForExitAsync();
+
+        Assert.Equal(143, leader.ExitCode);
+        Assert.Null(await group.Client.Elections.GetLeaderAsync("signals/e"));
+    }
+
     [Theory]
     [InlineData(false)]
     [SimulatedMacData]

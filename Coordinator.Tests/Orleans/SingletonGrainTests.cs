@@ -17,7 +17,7 @@ public sealed class SingletonGrainTests
     private readonly ConcurrentQueue<WatchmanGrain> _activations = [];
 
     [Fact]
-    public async Task A_singleton_starts_without_a_caller_and_returns_after_a_deployment_and_an_outage()
+    public async Task A_singleton_starts_without_a_caller_and_returns_after_a_deployment_a_release_request_and_an_outage()
     {
         await using TestCluster cluster = new(new() { InactivityTimeout = TimeSpan.FromMinutes(2) });
         await using LocalSiloHost seed = await LocalSiloHost.StartAsync(silo => Connect(silo));
@@ -27,6 +27,10 @@ public sealed class SingletonGrainTests
         await using LocalSiloHost second = await StartAsync();
         await first.StopAsync();
         await UntilAsync(() => _activations.Count > 1 && _activations.Last().IsRunning);
+
+        WatchmanGrain asked = _activations.Last();
+        await cluster.CreateClient("operator").Locks.RequestReleaseAsync(asked.LockName, "test");
+        await UntilAsync(() => _activations.Last() is { IsRunning: true } latest && latest != asked);
 
         WatchmanGrain interrupted = _activations.Last();
         cluster.CrashAll();
@@ -68,6 +72,8 @@ public interface IWatchmanGrain : IGrainWithIntegerKey;
 public sealed class WatchmanGrain(ConcurrentQueue<WatchmanGrain> activations) : FencedGrain, IWatchmanGrain
 {
     internal bool IsRunning => !FenceLost.IsCancellationRequested;
+
+    internal string LockName => FenceName;
 
     internal bool HadRival { get; private set; }
 

@@ -7,8 +7,8 @@ namespace Coordinator.Client.Orleans;
 /// <summary>A base class for grains that must have only one activation at a time.</summary>
 /// <remarks>
 /// <para>Orleans guarantees a single activation only while cluster membership is stable. This grain acquires a lock
-/// before its state is read, holds the lock while the grain is active, and deactivates when the lock is lost. Pass
-/// <see cref="FencingToken"/> to the other resources that the grain writes to.</para>
+/// before its state is read, holds the lock while the grain is active, and deactivates when the lock is lost or its
+/// release is requested. Pass <see cref="FencingToken"/> to the other resources that the grain writes to.</para>
 /// <para>A write that an earlier activation has already sent can still commit after this activation has read the state.
 /// To prevent that, write the state in <see cref="Grain.OnActivateAsync"/>. A Coordinator outage that outlasts the
 /// session TTL deactivates the grain, which loses any state that it has not written.</para>

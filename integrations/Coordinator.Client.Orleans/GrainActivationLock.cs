@@ -26,6 +26,7 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
     private LockHandle? _lock;
     private Task<bool?> _isHeldInLog = Task.FromResult<bool?>(true);
     private CancellationTokenRegistration _lost;
+    private CancellationTokenRegistration _releaseRequested;
     private bool _hasMigrated;
 
     /// <summary>
@@ -78,6 +79,7 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
         // After the shutdown timeout, the host disposes the client even if a call of this grain is still running.
         _lock.KeepAfterClientDisposal();
         _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} was lost."), null);
+        _releaseRequested = _lock.ReleaseRequested.UnsafeRegister(_ => End($"The release of the lock {name} was requested."), null);
     }
 
     /// <summary>
@@ -87,6 +89,7 @@ internal sealed class GrainActivationLock : ILifecycleObserver, IGrainMigrationP
     public async Task OnStop(CancellationToken cancellationToken = default)
     {
         await _lost.DisposeAsync().ConfigureAwait(true);
+        await _releaseRequested.DisposeAsync().ConfigureAwait(true);
         if (_lock is { } held)
         {
             // The application's callbacks can block, and must not block the grain's scheduler.

@@ -37,4 +37,10 @@ internal static class ExitCode
     /// SIGPIPE.
     /// </summary>
     public const int BrokenPipe = 128 + 13;
+
+    /// <summary>
+    /// A leader stopped its command with SIGTERM on request. The code is never 0, so that a supervisor restarts the
+    /// candidate.
+    /// </summary>
+    public const int Resigned = 128 + 15;
 }

@@ -64,7 +64,8 @@ internal static class LockAndElectCommands
         };
         Command command =
             new(Elect, "Campaigns in an election, runs a command while it is the leader, and kills the command if leadership is lost. "
-                + "The environment and exit codes are the same as for lock.")
+                + "If a release or handover is requested, sends SIGTERM to the command, resigns after it has exited, and exits with 143. "
+                + "The environment and the other exit codes are the same as for lock.")
         {
             held.Name, held.CommandLine, held.Wait, held.Ttl, held.Label, value,
         };
@@ -89,13 +90,34 @@ internal static class LockAndElectCommands
         Task<HoldingHandle> acquiring = acquire(client, held.OptionsOf(parsed, wait));
         await EndGracePeriodCommand.ExplainWaitAsync(client, parsed.GetRequiredValue(held.Name), acquiring);
         await using HoldingHandle handle = await acquiring;
+        return await RunChildAsync(parsed.GetRequiredValue(held.CommandLine), handle, signals, whyLost);
+    }
+
+    /// <summary>Runs the child process. A leader stops on request, but a command under a lock can finish.</summary>
+    private static async Task<int> RunChildAsync(string[] command, HoldingHandle handle, StopSignalHandler signals, LockLossReasonDetector whyLost)
+    {
+        CancellationToken resignation = handle is LeadershipHandle ? handle.ReleaseRequested : CancellationToken.None;
+
+        // A SIGTERM before the start of the process would have no recipient.
         int? code = await GuardedChildProcess.RunAsync(
-            parsed.GetRequiredValue(held.CommandLine), VariablesOf(handle), signals, started: null, handle.LostToken);
+            command, VariablesOf(handle), signals, started: () => resignation.Register(signals.StopChild), handle.LostToken);
         if (code is null)
+        {
             handle.LeaveUnused();
+            return ExitCode.NotFound;
+        }
+
         if (code == ExitCode.Killed && handle.LostToken.IsCancellationRequested)
+        {
             await ReportLossAsync(whyLost);
-        return code ?? ExitCode.NotFound;
+            return ExitCode.Killed;
+        }
+
+        if (!resignation.IsCancellationRequested)
+            return code.Value;
+
+        await Console.Error.WriteLineAsync($"coordctl: the leader was asked to resign, so the command was stopped. {handle.ReleaseReason}".TrimEnd());
+        return ExitCode.Resigned;
     }
 
     public static Task ReportLossAsync(LockLossReasonDetector why) =>
