@@ -96,14 +96,18 @@ internal sealed class UnfencedWriteGuard : IObserver<DiagnosticListener>, IObser
             return command.CommandSource == CommandSource.SaveChanges;
 
         SqlCommandTraits traits = SqlCommandTraits.Of(command.Command.CommandText);
-        if (traits.Writes || command.Command.Connection is not NpgsqlConnection connection)
+        if (traits.Writes || traits.Routines.Count == 0 || command.Command.Connection is not NpgsqlConnection connection)
             return traits.Writes;
 
         // A diagnostic event cannot be awaited, but a multiplexed connection supports only asynchronous commands.
-        bool isMultiplexed = new NpgsqlConnectionStringBuilder(connection.ConnectionString).Multiplexing;
-        FenceSqlExecutor commands = new(connection, command.Command.CommandTimeout, IsAsync: isMultiplexed, CancellationToken.None);
+        FenceSqlExecutor commands = new(connection, command.Command.CommandTimeout, IsAsync: IsMultiplexed(connection), CancellationToken.None);
         return SqlRoutineInspector.InspectAsync(commands, traits).GetAwaiter().GetResult().Writes;
     }
+
+    // The search spares nearly all commands the cost of parsing.
+    private static bool IsMultiplexed(NpgsqlConnection connection) =>
+        connection.ConnectionString.Contains(nameof(NpgsqlConnectionStringBuilder.Multiplexing), StringComparison.OrdinalIgnoreCase)
+        && new NpgsqlConnectionStringBuilder(connection.ConnectionString).Multiplexing;
 
     private static InvalidOperationException Rejection(DbContext context, HoldingHandle held) => new(
         $"{context.GetType().Name} has no fences, so its write was rejected. Call {nameof(FenceExtensions.UseFences)} on its options, "
