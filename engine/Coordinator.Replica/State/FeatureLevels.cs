@@ -201,12 +201,6 @@ internal static class FeatureLevels
     /// <summary>The level from which every peer removes erased values from its storage, and reports that.</summary>
     internal const int StoragePurges = 14;
 
-    /// <summary>The level from which every application reads the options for secrets from its configuration.</summary>
-    internal const int ConfiguredSecrets = 13;
-
-    /// <summary>The level from which servers encrypt every key that defines a setting under a secret prefix.</summary>
-    internal const int SecretSpellings = 14;
-
     /// <summary>The level from which an application's configuration can switch the cluster's connection mode.</summary>
     internal const int ConfiguredConnections = 13;
 
