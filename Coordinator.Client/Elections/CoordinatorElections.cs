@@ -112,7 +112,10 @@ public class CoordinatorElections : CoordinatorHoldings
     /// <param name="candidateSessionId">
     /// The session ID of a waiter, as returned by <see cref="CoordinatorHoldings.DescribeAsync"/>.
     /// </param>
-    /// <param name="wait">How long to wait for the resignation, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
+    /// <param name="wait">
+    /// How long to wait for the resignation, or <see cref="Timeout.InfiniteTimeSpan"/>. With a wait of zero, the method
+    /// only sends the request, and returns <see langword="false"/>.
+    /// </param>
     /// <param name="fencingToken">The leader's fencing token, or <see langword="null"/> for any leader.</param>
     /// <param name="cancellationToken">A token that cancels the wait. The request might still be delivered.</param>
     /// <returns>Whether the leadership ended before the wait timed out.</returns>

@@ -108,6 +108,10 @@ internal sealed partial class ClientStateMachine
             case ReleaseLeaseOperation { Lease.Lost: { } lost }:
                 ReleaseLostHandle(operation, lost);
                 break;
+            case ReleaseLeaseOperation { Lease: { NeedsLockDelay: true } unrenewed }:
+                _windDowns.Begin(unrenewed);
+                ReleaseLostHandle(operation, unrenewed.Lost!);
+                break;
             case ReleaseOperation release:
                 _grants.BeginRelease(release);
                 break;

@@ -42,7 +42,8 @@ internal sealed partial class ClientStateMachine
         _backoff = new ExponentialBackoff(TimeSpan.FromMilliseconds(20), options.MaxBackoff, new Random(options.Seed));
         _clock = new ClientStateMachineClock(options, now);
         _sessions = new SessionList(options);
-        _connection = new ServerConnectionStateMachine(options, _clock, _effects, _backoff, _sessions);
+        _windDowns = new WindDownTracker(options, _clock, _effects);
+        _connection = new ServerConnectionStateMachine(options, _clock, _effects, _backoff, _sessions, _windDowns);
         _leaderSwitcher = new LeaderConnectionSwitcher(options, _clock, _effects, _backoff, _connection);
         _quorum = new QuorumLossDetector(options, _clock, _backoff, _connection, _sessions);
         _cluster = new ReportedClusterInfo(options.Groups);
@@ -52,7 +53,6 @@ internal sealed partial class ClientStateMachine
         _keepAliveSender = new KeepAliveSender(options, _clock, _effects, _connection, _quorum, _sessions, _operations);
         _takeovers = new TakeoverTracker(options, _clock, _effects, _sessions);
         _streams = new StreamItemDispatcher(options, _effects, _callers, _operations);
-        _windDowns = new WindDownTracker(options, _clock, _effects);
         _windDownRequests = new WindDownRequestSender(_clock, _operations);
         _grants = new GrantManager(options, _clock, _effects, _connection, _sessions, _callers, _operations, _streams, _windDowns);
         _leases = new LeaseManager(options, _clock, _effects, _callers, _operations, _windDowns);

@@ -94,10 +94,16 @@ internal sealed record ClientStateMachineOptions
     }
 
     /// <summary>
-    /// The limit of <see cref="MaxConnect"/> and <see cref="QuorumTimeout"/> while a session winds down. After an
+    /// The limit of <see cref="MaxConnect"/> and <see cref="QuorumTimeout"/> while a grant winds down. After an
     /// outage, the client has less than one TTL to find a server with a quorum.
     /// </summary>
     public TimeSpan MaxWindDownResponse => Max(ResponseTimeout, TimeSpan.FromSeconds(2.5));
+
+    /// <summary>
+    /// The maximum delay between connections while a grant winds down. The outage has already raised the backoff, which
+    /// would otherwise delay every redirect on the way to the new leader.
+    /// </summary>
+    public TimeSpan MaxWindDownBackoff => Min(MaxBackoff, TimeSpan.FromMilliseconds(250));
 
     /// <summary>
     /// The maximum expected delay of a timer tick. A longer delay shows that the client process was paused.

@@ -72,6 +72,7 @@ public sealed class LeaseTests
     [InlineData(true, false, 1)]
     [InlineData(false, false, 1)]
     [InlineData(true, true, 0)]
+    [InlineData(false, true, 0)]
     public void A_lost_lease_is_released_only_after_its_handle_is_disposed_and_its_lock_delay_has_passed(
         bool isRenewed, bool hasDelay, int releases)
     {
@@ -80,6 +81,7 @@ public sealed class LeaseTests
         _host.PassTicking(ClientStateMachineHost.Validity);
         Assert.Single(_host.LostLeases);
         _host.Submit(new QueryOperation(new Query()));
+        _host.PassTicking(_host.Options.MaxWindDownBackoff);
         _host.Connect();
         Assert.Equal(isRenewed, _host.Sent.Any(frame => frame.Command?.RenewLease?.LeaseId == 42));
         Assert.DoesNotContain(_host.Sent, frame => frame.Command?.ReleaseLease is not null);

@@ -93,6 +93,28 @@ public sealed class RetryTests
     }
 
     [Fact]
+    public void Redirects_do_not_delay_the_reconnection_of_a_session_that_winds_down()
+    {
+        ClientStateMachineHost host = new(1024, "http://one", "http://two");
+        host.AcquireNow();
+        host.Pass(ClientStateMachineHost.Ttl);
+        host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "a" } }));
+        host.Disconnect();
+
+        for (int redirect = 0; redirect < 20; redirect++)
+        {
+            host.PassTicking(TimeSpan.FromMilliseconds(250));
+            host.Sent.Clear();
+            host.Connect();
+            QueryAnswer rejection = new() { Error = ErrorCode.NotLeader, LeaderHint = $"http://leader-{redirect}" };
+            host.Receive(new ServerFrame { CorrelationId = host.TakeNext(frame => frame.Query is not null).CorrelationId, Query = rejection });
+        }
+
+        host.PassTicking(TimeSpan.FromMilliseconds(250));
+        Assert.Equal("http://leader-19", host.Connects[^1]);
+    }
+
+    [Fact]
     public void An_open_release_neither_uses_nor_frees_a_place_within_the_open_request_limit()
     {
         ClientStateMachineHost host = new(maxOpenRequests: 1);

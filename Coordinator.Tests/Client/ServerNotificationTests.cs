@@ -67,6 +67,17 @@ public sealed class ServerNotificationTests
     }
 
     [Fact]
+    public void A_reader_does_not_reenter_a_lost_write_lock()
+    {
+        _host.AcquireNow("a", 42);
+        Report(50, new SessionHolding { Name = "a", Token = 42, Shared = true });
+
+        _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], IsShared = true }, TimeSpan.Zero));
+
+        Assert.False(_host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Reentrant);
+    }
+
+    [Fact]
     public void A_read_lock_that_the_server_lists_as_shared_stays_held()
     {
         ReadNow();

@@ -1,4 +1,6 @@
 using Coordinator.Client;
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
 using Coordinator.Testing;
 
 namespace Coordinator.Tests.Client;
@@ -168,9 +170,82 @@ public sealed class WindDownTests : IDisposable
         Assert.True(held.LostToken.IsCancellationRequested);
         Assert.Null(await _other.Locks.TryAcquireAsync("work/b"));
         Assert.Null(await _holder.Locks.TryAcquireAsync("work/b"));
+        Assert.Null(await _holder.Locks.TryAcquireAsync("work/b", new AcquireOptions { IsReentrant = true }));
+        Assert.Null(await _holder.ReaderWriterLocks.TryAcquireReadLockAsync("work/b"));
         await held.DisposeAsync();
         await _cluster.AdvanceAsync(Second);
         Assert.NotNull(await _other.Locks.TryAcquireAsync("work/b"));
+    }
+
+    [Fact]
+    public async Task A_reentrant_request_that_waits_for_a_lost_handle_gets_a_new_grant()
+    {
+        LockHandle held = await _holder.Locks.AcquireAllAsync(["work/a", "work/b"]);
+        await _other.Locks.ForceReleaseAsync("work/a", "test");
+        await _cluster.AdvanceAsync(Second);
+
+        Task<LockHandle> nested = _holder.Locks.AcquireAsync("work/b", new AcquireOptions { IsReentrant = true });
+        await _cluster.AdvanceAsync(LongerThanTtl);
+        Assert.False(nested.IsCompleted);
+        await held.DisposeAsync();
+        await _cluster.AdvanceAsync(3 * Second);
+
+        await using LockHandle next = await nested;
+        Assert.True(next.FencingToken > held.FencingToken);
+    }
+
+    [Fact]
+    public async Task The_lock_delay_of_a_lost_unrenewed_lease_starts_at_the_disposal()
+    {
+        LeaseHandle held = await _holder.Leases.AcquireAsync("work/a", "owner", 10 * Second, renews: false, lockDelay: 30 * Second);
+        await OutageAsync();
+        Assert.True(held.LostToken.IsCancellationRequested);
+
+        await held.DisposeAsync();
+        await _cluster.AdvanceAsync(29 * Second);
+
+        Assert.Empty(_holder.LostWork);
+        Assert.Null(await TryAcquireAsync(_other, "lease"));
+        await _cluster.AdvanceAsync(12 * Second);
+        Assert.NotNull(await TryAcquireAsync(_other, "lease"));
+    }
+
+    [Fact]
+    public async Task A_handover_request_without_a_wait_returns_false_and_stays_in_effect()
+    {
+        LeadershipHandle leadership = await _holder.Elections.CampaignAsync("work/a", "holder");
+        Task<LeadershipHandle> campaign = _other.Elections.CampaignAsync("work/a", "other");
+        await _cluster.AdvanceAsync(Second);
+
+        Assert.False(await _other.Elections.RequestHandOverAsync("work/a", _other.SessionId!.Value, TimeSpan.Zero));
+        await _cluster.AdvanceAsync(Second);
+
+        Assert.True(leadership.ReleaseRequested.IsCancellationRequested);
+        await leadership.DisposeAsync();
+        await using LeadershipHandle successor = await campaign;
+    }
+
+    [Fact]
+    public void A_write_waits_for_the_end_of_a_session_that_closes_before_its_keys_are_deleted()
+    {
+        ClientStateMachineHost host = new();
+        var (holding, _) = host.AcquireNow();
+        void Put() => host.Submit(new WriteOperation(new Command { PutConfig = new PutConfig { Key = "nodes/1", BindSession = true } }));
+        Put();
+        host.Respond(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
+        host.Pass(ClientStateMachineHost.Ttl);
+        host.Submit(new ReleaseOperation(holding));
+        ClientFrame release = host.TakeNext(frame => frame.Command?.ReleaseLock is not null);
+
+        Put();
+        host.Respond(host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        Assert.Empty(host.Sent);
+        host.Respond(release, Outcome.Released);
+        ClientFrame end = host.Take(Command.OperationOneofCase.EndSession);
+        Assert.Empty(host.Sent);
+        host.Respond(end, Outcome.Done);
+
+        Assert.Equal(8, host.Take(Command.OperationOneofCase.PutConfig).Command.SessionId);
     }
 
     [Fact]

@@ -4,6 +4,7 @@ using Coordinator.Raft;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
+using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
@@ -87,6 +88,44 @@ public sealed class RaiseLevelTests
         peer.Turn(machine => machine.Submit(check));
         Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.Single(peer.Completed).Response.Result.Error);
         Assert.Equal(last, peer.Machine.Raft.LastIndex);
+    }
+
+    [Fact]
+    public void A_third_party_handover_is_rejected_at_level_15_and_becomes_a_request_after_the_upgrade()
+    {
+        MachineUnderTest peer = new(new ConfState { Voters = [new(1)] }, featureLevel: 15);
+        peer.Elect(voter: 0);
+        peer.WriteAll();
+        long leader = Campaign(ClientSessionNonce.Mark(new byte[16])), candidate = Campaign(nonce: []);
+
+        Assert.Equal(ErrorCode.MemberNotUpgraded, HandOver(leader, candidate, overHttp: true).Error);
+        Assert.Equal(Outcome.Released, HandOver(leader, candidate, overHttp: false).Outcome);
+        Acquire(leader);
+        Assert.Equal(Outcome.Released, HandOver(candidate, leader, overHttp: true).Outcome);
+        Acquire(candidate);
+
+        Assert.Equal(ErrorCode.Ok, Confirm(peer).Result.Error);
+        Assert.Equal(Outcome.Done, HandOver(leader, candidate, overHttp: true).Outcome);
+
+        long Campaign(byte[] nonce)
+        {
+            long session = Submit(new Command { CreateSession = new() { TtlUs = 60_000_000, Nonce = ByteString.CopyFrom(nonce) } })!.SessionId;
+            Acquire(session);
+            return session;
+        }
+
+        void Acquire(long session) => Submit(new Command { SessionId = session, AcquireLock = new() { Kind = HoldingKind.Election, Name = "e", WaitUs = -1 } });
+
+        CommandResult HandOver(long from, long to, bool overHttp) =>
+            Submit(new Command { SessionId = from, OverHttp = overHttp, HandOver = new() { Name = "e", ToSessionId = to } })!;
+
+        CommandResult? Submit(Command command)
+        {
+            CommandTicket ticket = MachineUnderTest.Ticket(command);
+            peer.Turn(machine => machine.Submit(ticket));
+            peer.WriteAll();
+            return peer.Completed.Find(done => done.Ticket == ticket).Response?.Result;
+        }
     }
 
     [Fact]

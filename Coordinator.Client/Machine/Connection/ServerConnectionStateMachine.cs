@@ -9,7 +9,8 @@ namespace Coordinator.Client.Machine;
 /// <see cref="LeaderConnectionSwitcher"/> can be opening the next connection at the same time.
 /// </summary>
 internal sealed class ServerConnectionStateMachine(
-    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ExponentialBackoff backoff, SessionList sessions)
+    ClientStateMachineOptions options, ClientStateMachineClock clock, PendingClientEffects effects, ExponentialBackoff backoff, SessionList sessions,
+    WindDownTracker windDowns)
 {
     // The number of consecutive rejections by one server after which the client tries another server. A leader election
     // has usually finished by then.
@@ -161,16 +162,16 @@ internal sealed class ServerConnectionStateMachine(
     private bool IsAtConfiguredEndpoint => Endpoint == ConfiguredEndpoint.TrimEnd('/');
 
     /// <summary>How long the client waits for proof that the current server can reach a quorum.</summary>
-    public TimeSpan QuorumTimeout => LimitDuringWindDown(options.QuorumTimeout(CutOffs));
+    public TimeSpan QuorumTimeout => LimitDuringWindDown(options.QuorumTimeout(CutOffs), options.MaxWindDownResponse);
 
     private TimeSpan WaitTimeout =>
         IsReady ? QuorumTimeout
         // Use a short connection timeout while a session is alive, so that the client can try another server before the
         // session expires.
         : sessions.IsAnyAlive ? options.ResponseTimeout
-        : LimitDuringWindDown(options.MaxConnect(_failures / options.Endpoints.Count));
+        : LimitDuringWindDown(options.MaxConnect(_failures / options.Endpoints.Count), options.MaxWindDownResponse);
 
-    private TimeSpan LimitDuringWindDown(TimeSpan timeout) => sessions.IsAnyWindingDown ? Earlier(timeout, options.MaxWindDownResponse) : timeout;
+    private TimeSpan LimitDuringWindDown(TimeSpan time, TimeSpan limit) => windDowns.IsAny ? Earlier(time, limit) : time;
 
     /// <summary>
     /// Returns whether <paramref name="number"/> identifies the current connection and that connection is not closed.
@@ -364,7 +365,7 @@ internal sealed class ServerConnectionStateMachine(
 
         // There is no delay until every endpoint has been tried once, so that the client switches servers immediately.
         int retry = _failures - options.Endpoints.Count;
-        _notBefore = clock.Monotonic + (retry > 0 ? backoff.DelayBefore(retry) : TimeSpan.Zero);
+        _notBefore = clock.Monotonic + (retry > 0 ? LimitDuringWindDown(backoff.DelayBefore(retry), options.MaxWindDownBackoff) : TimeSpan.Zero);
     }
 
     /// <summary>Stops connecting permanently, when the client shuts down.</summary>

@@ -198,8 +198,19 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     {
         AcquireLock acquire = Request.ToAcquireLock(GetWaitMicroseconds(now), Upgrades is not null);
         acquire.UpgradedRequestId = Upgrades?.RequestId ?? 0;
+        if (acquire.Reentrant && WouldReenterLostLock())
+            acquire.Reentrant = acquire.OwnEnd = false;
+
         return new Command { AcquireLock = acquire };
     }
+
+    /// <summary>
+    /// Returns whether the session holds the lock only for a lost writer. The request must then wait until that
+    /// writer's work has stopped (safety rule 13).
+    /// </summary>
+    private bool WouldReenterLostLock() => Session is { LostHoldings.Count: > 0 } session
+        && session.LostHoldings.Any(lost => !lost.IsShared && lost.Lost!.Covers(Request.KeyOf(0)))
+        && FindHeld(holding => holding.Session == session) is null;
 
     /// <summary>Returns how long the request waits at the server: 0 for one attempt, or -1 for no limit.</summary>
     private long GetWaitMicroseconds(TimeSpan now)

@@ -24,7 +24,10 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
     /// <summary>Whether the handle is lost or released.</summary>
     public bool IsOver { get; set; }
 
-    /// <summary>The wind-down of a lost lease that the client still renews, or null.</summary>
+    /// <summary>Whether the deadline of an unrenewed lease has passed, and its release must await a delay.</summary>
+    public bool NeedsLockDelay { get; set; }
+
+    /// <summary>The wind-down of a lost lease that the client has not released yet, or null.</summary>
     public LostGrant? Lost { get; set; }
 
     TimeSpan ITimerHeapItem.Due { get; set; }

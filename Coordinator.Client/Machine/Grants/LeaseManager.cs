@@ -186,6 +186,7 @@ internal sealed class LeaseManager(
         if (!lease.IsRenewed)
         {
             Lose(lease, reason);
+            lease.NeedsLockDelay = lease.LockDelay > TimeSpan.Zero;
             return;
         }
 

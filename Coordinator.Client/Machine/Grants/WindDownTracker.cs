@@ -13,6 +13,8 @@ internal sealed class WindDownTracker(ClientStateMachineOptions options, ClientS
     private readonly TimerHeap<LostGrant> _timers = new();
     private long _lastId;
 
+    public bool IsAny => _timers.Count > 0;
+
     public TimeSpan NextDue => _timers.NextDue;
 
     public void Begin(HeldGrant holding)

@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Client.Machine;
 
 /// <summary>
@@ -7,6 +9,9 @@ namespace Coordinator.Client.Machine;
 internal sealed class SessionList(ClientStateMachineOptions options)
 {
     private readonly List<Session> _sessions = [];
+
+    // An ended session's keys can remain until its last open operation, which closes it, is confirmed.
+    private readonly List<Session> _endedWithKeys = [];
 
     /// <summary>The session that new requests use, or <see langword="null"/> if there is none.</summary>
     public Session? Current { get; private set; }
@@ -18,7 +23,9 @@ internal sealed class SessionList(ClientStateMachineOptions options)
 
     public bool IsAnyWindingDown => _sessions.Exists(session => session.Phase == SessionPhase.WindingDown);
 
-    public bool IsAnyDeletingKeys => _sessions.Exists(session => session is { Phase: SessionPhase.WindingDown, HasKeys: true, OpenWindDownRequests: > 0 });
+    /// <summary>Whether the client is deleting a lost session's bound keys, one by one or with the session.</summary>
+    public bool IsAnyDeletingKeys => _endedWithKeys.Exists(session => session.OpenOperations > 0)
+        || _sessions.Exists(session => session is { Phase: SessionPhase.WindingDown, HasKeys: true, OpenWindDownRequests: > 0 });
 
     public int Count => _sessions.Count;
 
@@ -38,7 +45,7 @@ internal sealed class SessionList(ClientStateMachineOptions options)
     {
         if (Current is { } unopened)
             _sessions.Remove(unopened);
-        Current = new Session(options.NextNonce(), correlationId) { Ttl = options.SessionTtl };
+        Current = new Session(ClientSessionNonce.Mark(options.NextNonce()), correlationId) { Ttl = options.SessionTtl };
         _sessions.Add(Current);
         return Current;
     }
@@ -73,6 +80,10 @@ internal sealed class SessionList(ClientStateMachineOptions options)
     {
         Retire(session, SessionPhase.Over);
         _sessions.Remove(session);
+
+        _endedWithKeys.RemoveAll(ended => ended.OpenOperations == 0);
+        if (session.HasKeys)
+            _endedWithKeys.Add(session);
     }
 
     private void Retire(Session session, SessionPhase phase)

@@ -20,10 +20,25 @@ internal sealed class CommandPreconditionChecker(ReplicaContext replica, Command
         if (FeatureLevels.Required(command) > replica.State.FeatureLevel)
             return (ErrorCode.MemberNotUpgraded, UnknownText(command));
 
-        (ErrorCode, string)? rejection = CheckLimitsAndDueTime(ticket);
+        (ErrorCode, string)? rejection = CheckHandOver(command) ?? CheckLimitsAndDueTime(ticket);
 
         // A retry of an executed command must get its first result (safety rule 14).
         return rejection is not null && !responses.MayHaveExecuted(command) ? rejection : null;
+    }
+
+    /// <summary>
+    /// Rejects a third party's handover that the replicas would apply immediately, while the leader of the election
+    /// still works (safety rule 13).
+    /// </summary>
+    private (ErrorCode Code, string Message)? CheckHandOver(Command command)
+    {
+        const int Needed = FeatureLevels.HandOverRequests;
+        if (replica.State.FeatureLevel >= Needed || !replica.State.IsThirdPartyHandOver(command))
+            return null;
+
+        return (ErrorCode.MemberNotUpgraded,
+            $"A handover in another program's session requires feature level {Needed}, but the group is at level {replica.State.FeatureLevel}. "
+            + "Confirm the upgrade, or use request-release to move the leadership to the next candidate.");
     }
 
     private (ErrorCode Code, string Message)? CheckLimitsAndDueTime(CommandTicket ticket)

@@ -463,7 +463,8 @@ internal sealed partial class CoordinationState
             case Command.OperationOneofCase.Proclaim:
                 return Holdings.Proclaim(session, command.Proclaim);
             case Command.OperationOneofCase.HandOver:
-                return Holdings.HandOver(session, command.HandOver, isByThirdParty: session.IsNative && command.OverHttp, context);
+                bool isByThirdParty = context.Level >= FeatureLevels.HandOverRequests && IsThirdPartyHandOver(command);
+                return Holdings.HandOver(session, command.HandOver, isByThirdParty, context);
             case var operation when ConfigCommands.Knows(operation):
                 return Configure(command, session, context);
             default:

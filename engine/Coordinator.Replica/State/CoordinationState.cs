@@ -211,6 +211,10 @@ internal sealed partial class CoordinationState
     internal bool WouldQueueBehindWaiter(Command command) =>
         command.AcquireLock is { } acquire && Sessions.Find(command.SessionId) is { } session && Holdings.WouldQueueBehindWaiter(session, acquire);
 
+    /// <summary>Returns whether an HTTP caller hands over in the name of a client that does not use HTTP.</summary>
+    internal bool IsThirdPartyHandOver(Command command) => command is { HandOver: not null, OverHttp: true }
+        && Sessions.Find(command.SessionId) is { } session && (session.IsNative || ClientSessionNonce.IsMarked(session.Nonce));
+
     /// <inheritdoc cref="JobTable.IsEarly"/>
     internal bool IsEarly(Command command, long unixMs) => command.AcquireLock is { Run: not null } acquire
         && Jobs.IsEarly(acquire, unixMs) && !Jobs.IsRunInProgress(acquire, out _);
