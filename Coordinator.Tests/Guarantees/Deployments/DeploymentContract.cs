@@ -76,7 +76,8 @@ public abstract class DeploymentContract(DeploymentFixture fixture, ITestOutputH
     [Fact]
     public Task A_third_party_moves_or_releases_a_grant() => RunAsync(async deployment =>
     {
-        using ThirdPartyScenario scenario = new(await deployment.ConnectAsync(), await deployment.ConnectAsync(), deployment.HttpUrl);
+        CoordinatorClient leader = await deployment.ConnectAsync(options => options.SessionTtl = ThirdPartyScenario.LeaderTtl);
+        using ThirdPartyScenario scenario = new(leader, await deployment.ConnectAsync(), await deployment.ConnectAsync(), deployment.HttpUrl);
         await scenario.RunAsync();
     });
 

@@ -8,10 +8,12 @@ namespace Coordinator.Tests.Guarantees.Work;
 internal sealed class JudgedWork : IDisposable
 {
     private readonly ConcurrentQueue<PermittedOverlap> _exceptions = [];
-    private readonly HealthyHolderAssert _holders = new();
+    private readonly HealthyHolderAssert _holders;
     private readonly WorkJudge _judge;
 
-    public JudgedWork() => _judge = new WorkJudge(_exceptions.Enqueue);
+    /// <inheritdoc cref="HealthyHolderAssert(TimeSpan?, TimeSpan?)"/>
+    public JudgedWork(TimeSpan? ttl = null, TimeSpan? interruption = null) =>
+        (_holders, _judge) = (new HealthyHolderAssert(ttl, interruption), new WorkJudge(_exceptions.Enqueue));
 
     /// <summary>The exception of each overlap that was permitted.</summary>
     public IEnumerable<PermittedOverlap> Exceptions => _exceptions;

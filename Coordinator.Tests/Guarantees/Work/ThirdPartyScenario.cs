@@ -9,9 +9,12 @@ namespace Coordinator.Tests.Guarantees.Work;
 /// Acts on a holder's grants over HTTP. A handover must wait for the leader's work. A release in the holder's name is a
 /// forced release, which permits an overlap but must cancel the work.
 /// </summary>
-internal sealed class ThirdPartyScenario(CoordinatorClient holder, CoordinatorClient rival, string url) : IDisposable
+/// <param name="leader">A client whose session has the TTL <see cref="LeaderTtl"/>.</param>
+internal sealed class ThirdPartyScenario(CoordinatorClient leader, CoordinatorClient holder, CoordinatorClient rival, string url) : IDisposable
 {
-    private static readonly TimeSpan WindDown = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan LeaderTtl = TimeSpan.FromSeconds(4);
+
+    private static readonly TimeSpan WindDown = LeaderTtl * 1.1;
 
     private static readonly (GrantKind Kind, string Collection, string Verb)[] Releases =
     [
@@ -19,7 +22,7 @@ internal sealed class ThirdPartyScenario(CoordinatorClient holder, CoordinatorCl
         (GrantKind.Lease, "leases", "release"), (GrantKind.JobRun, "jobs", "end"),
     ];
 
-    private readonly JudgedWork _judged = new();
+    private readonly JudgedWork _judged = new(LeaderTtl, interruption: TimeSpan.Zero);
     private readonly HttpClient _http = new();
 
     public async Task RunAsync()
@@ -37,7 +40,7 @@ internal sealed class ThirdPartyScenario(CoordinatorClient holder, CoordinatorCl
     private async Task HandOverAsync()
     {
         ContestedResource election = new(GrantKind.Election);
-        JudgedWork.Running work = await _judged.BeginAsync("holder", holder, election);
+        JudgedWork.Running work = await _judged.BeginAsync("leader", leader, election);
         Task successor = _judged.SucceedAsync(rival, election);
         HoldingDescription? description = null;
         await UntilAsync(async () => (description = await rival.Elections.DescribeAsync(election.Name))?.Waiters.Count == 1);

@@ -1,3 +1,4 @@
+using Coordinator.Contracts;
 using Coordinator.Replica;
 using Coordinator.Replica.State;
 using Coordinator.Simulation.Engine;
@@ -99,6 +100,9 @@ internal sealed record Scenario
     /// policy and no authentication.
     /// </summary>
     public required int Guests { get; init; }
+
+    /// <summary>The identity of all clients in a scenario without guests, or null if they have none.</summary>
+    public Identity? ClientIdentity { get; init; }
 
     /// <summary>Whether applications also acquire short leases, renew each once and let it expire.</summary>
     public required bool LetsLeasesRunOut { get; init; }

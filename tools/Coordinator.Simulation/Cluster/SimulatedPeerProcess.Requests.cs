@@ -25,13 +25,15 @@ internal sealed partial class SimulatedPeerProcess
     public SimulatedPeerProcess KnownLeader =>
         Machine?.GetStatus().Leader is { IsNone: false } leader && leader != Peer && _world.PeerOf(leader)?.Newest is { IsAlive: true } known ? known : this;
 
+    private Identity? DefaultIdentity => _world.Scenario.Guests > 0 ? Operator : _world.Scenario.ClientIdentity;
+
     public CommandTicket Submit(Command command, Action<SimulatedPeerProcess, CommandAnswer> responded)
     {
         Command asked = command;
-        if (IsOperator(command.Identity))
+        if (command.Identity is null && DefaultIdentity is { } identity)
         {
             asked = command.Clone();
-            (asked.Identity, asked.Caller) = (Operator, Operator.Name);
+            (asked.Identity, asked.Caller) = (identity, identity.Name);
         }
         var ticket = new CommandWithCallback(asked, asked.ToByteArray(), responded);
         Ask(machine => machine.Submit(ticket), () => responded(this, new CommandAnswer
@@ -45,10 +47,10 @@ internal sealed partial class SimulatedPeerProcess
     public void Submit(Query query, Action<SimulatedPeerProcess, QueryAnswer> responded)
     {
         Query asked = query;
-        if (IsOperator(query.Identity))
+        if (query.Identity is null && DefaultIdentity is { } identity)
         {
             asked = query.Clone();
-            asked.Identity = Operator;
+            asked.Identity = identity;
         }
         Ask(
             machine => machine.Submit(new QueryWithCallback(asked, responded)),
@@ -58,10 +60,10 @@ internal sealed partial class SimulatedPeerProcess
     public WatchTicket Submit(Watch watch, Action<SimulatedPeerProcess, WatchPage> responded)
     {
         Watch asked = watch;
-        if (IsOperator(watch.Identity))
+        if (watch.Identity is null && DefaultIdentity is { } identity)
         {
             asked = watch.Clone();
-            asked.Identity = Operator;
+            asked.Identity = identity;
         }
         var ticket = new WatchWithCallback(asked, responded) { KnownIndex = _world.Invariants.KnownIndex };
         Ask(machine => machine.Submit(ticket), () => responded(this, new WatchPage { Error = ErrorCode.NotLeader }));
@@ -70,11 +72,9 @@ internal sealed partial class SimulatedPeerProcess
 
     public void KeepAlive(long sessionId, Action<SimulatedPeerProcess, KeepAliveAnswer> responded, Identity? guest = null)
     {
-        var ticket = new KeepAliveWithCallback(sessionId, IsOperator(guest) ? Operator : guest, responded);
+        var ticket = new KeepAliveWithCallback(sessionId, guest ?? DefaultIdentity, responded);
         Ask(machine => machine.Submit(ticket), () => responded(this, new KeepAliveAnswer { SessionId = sessionId, Error = ErrorCode.NotLeader }));
     }
-
-    private bool IsOperator(Identity? said) => said is null && _world.Scenario.Guests > 0;
 
     /// <summary>Passes a request to this process's replica.</summary>
     /// <param name="reject">

@@ -28,7 +28,7 @@ internal sealed class SimulatedWorld
 
     public required SimulatedNetwork Network { get; init; }
 
-    public required InvariantSet Invariants { get; init; }
+    public required InvariantSet Invariants { get; set; }
 
     /// <summary>
     /// All peers, including those that have left, ordered by ID. Network position i belongs to peer i + 1.

@@ -78,16 +78,23 @@ internal static class SimulatedWorldBuilder
         return peer;
     }
 
+    /// <summary>Creates all members of a new or recovered group, with the state in their storage.</summary>
+    public static void AddPeers(SimulatedWorld world, Prng random, CoordinationState state)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        state.WriteSnapshot(bytes);
+        (long index, Term term) = (state.AppliedIndex, state.AppliedTerm);
+        foreach (PeerRecord record in state.Membership.Peers)
+            AddPeer(world, random, record, new HardState(term, PeerId.None, index), index, term, bytes.WrittenMemory);
+    }
+
     private static void AddFirstPeers(SimulatedWorld world, Prng random, GroupMembership membership)
     {
         long index = world.Scenario.BaseIndex;
         var state = CoordinationState.Create(world.Scenario.State, membership, index, FirstTerm, baseRevision: index,
             featureLevel: world.Scenario.FirstLevel);
         world.Scenario.Archive?.ApplyTo(state);
-        var bytes = new ArrayBufferWriter<byte>();
-        state.WriteSnapshot(bytes);
-        foreach (PeerRecord record in membership.Peers)
-            AddPeer(world, random, record, new HardState(FirstTerm, PeerId.None, index), index, FirstTerm, bytes.WrittenMemory);
+        AddPeers(world, random, state);
     }
 
     private static GroupMembership FirstMembership(Scenario scenario, Prng random)

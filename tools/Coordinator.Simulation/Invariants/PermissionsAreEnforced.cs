@@ -51,7 +51,7 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
             return;
         foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
         {
-            if (ticket.Query is { Identity: { Operator: false } who } query)
+            if (ticket.Query is { Identity: { Operator: false } who } query && IsModeled(query))
                 CheckResponse(process, query, response.Error, CanQuery(rights.PolicyAt(response.Position?.Index ?? 0), who, query));
         }
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
@@ -138,6 +138,7 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
             { AcquireLease: { } lease } => CanHold(HoldingKind.Lease, lease.Name),
             { RenewLease: { } lease } => CanHold(HoldingKind.Lease, lease.Name),
             { ReleaseLease: { } lease } => CanHold(HoldingKind.Lease, lease.Name),
+            { RequestRelease: { } request } => CanHold(request.Kind, request.Name),
             { PutConfig: { } put } => policy.Allows(who, Permission.Write, AccessKind.Config, put.Key),
             { DeleteConfig: { } delete } => policy.Allows(who, Permission.Write, AccessKind.Config, delete.Key),
             // Any other command either comes from an operator or ends something that the caller owns.
@@ -146,6 +147,9 @@ internal sealed class PermissionsAreEnforced(AccessPolicyHistory rights, LockRef
 
         bool CanHold(HoldingKind kind, string name) => policy.Allows(who, Permission.Hold, kind, name);
     }
+
+    // The client library also sends queries of its own, which check the quorum and search for deadlocks.
+    private static bool IsModeled(Query query) => query is { GetConfig: not null } or { ListConfig: not null } or { GetLock: not null };
 
     private static bool CanQuery(AccessPolicyModel policy, Identity who, Query query) => query switch
     {

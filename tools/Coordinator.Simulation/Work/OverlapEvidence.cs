@@ -20,9 +20,13 @@ internal sealed class OverlapEvidence
     /// </summary>
     private const long MinFailureUs = WorkingHolder.TtlUs / 4;
 
+    /// <summary>The documented minimum, which is repeated here so that a shorter period is noticed.</summary>
+    private const long MinGracePeriodUs = 60_000_000;
+
     private readonly SimulatedWorld _world;
     private readonly List<(long AtUs, long LogTimeUs)> _clock = [];
     private readonly Dictionary<GrantId, CommittedEntry> _ends = [];
+    private readonly Dictionary<GrantId, long> _recoveredAtUs = [];
     private readonly HashSet<GrantId> _forced = [];
     private HashSet<GrantId> _held = [];
 
@@ -32,14 +36,27 @@ internal sealed class OverlapEvidence
         world.Invariants.Committed = Follow;
     }
 
-    /// <summary>Returns the entry that ended a grant, or null if the grant is still held.</summary>
-    public CommittedEntry? FindEnd(GrantId grant) => _ends.GetValueOrDefault(grant);
+    /// <summary>Returns when an entry or a recovery ended a grant, or null if the grant is still held.</summary>
+    public long? EndedAtUs(GrantId grant) => _recoveredAtUs.TryGetValue(grant, out long atUs) ? atUs : _ends.GetValueOrDefault(grant)?.AppliedAtUs;
+
+    /// <summary>Records that a recovery has ended all grants, and follows the new log.</summary>
+    public void OnRecovered()
+    {
+        foreach (GrantId grant in _held)
+            _recoveredAtUs[grant] = _world.Events.NowUs;
+        _held = [];
+        _world.Invariants.Committed = Follow;
+    }
 
     public PermittedOverlap? FindException(SimulatedHandle handle, string name)
     {
         GrantId grant = handle.IdOf(name);
-        if (FindEnd(grant) is not { } end)
-            return null;
+        if (_recoveredAtUs.TryGetValue(grant, out long recoveredAtUs))
+            return _world.Events.NowUs >= recoveredAtUs + MinGracePeriodUs ? PermittedOverlap.Recovery : null;
+
+        // A local reader can join a collected write lock before its release, so that the grant remains as a read lock.
+        if (!_ends.TryGetValue(grant, out CommittedEntry? end))
+            return handle.CollectedAtUs is null ? null : PermittedOverlap.CollectedHandle;
 
         bool hasExpired = HasExpired(grant, end);
         if (hasExpired && handle.IsUnrenewedLease)
@@ -48,8 +65,8 @@ internal sealed class OverlapEvidence
             return failure;
         if (_forced.Contains(grant))
             return PermittedOverlap.ForcedRelease;
-        if (!hasExpired && ThirdParty.IsHandover(end.Command, grant) && _world.Invariants.Ledger.Level < FeatureLevels.HandOverRequests)
-            return PermittedOverlap.HandoverBelowLevel16;
+        if (!hasExpired && ThirdParty.IsRevocation(end.Command, grant))
+            return PermittedOverlap.RevokedAccess;
 
         return FindCallersChoice(handle, end.AppliedAtUs);
     }

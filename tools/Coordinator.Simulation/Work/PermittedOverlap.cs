@@ -9,9 +9,10 @@ internal enum PermittedOverlap
 
     /// <summary>Another process forced the release, released the grant for its holder, or closed the session.</summary>
     ForcedRelease,
+    RevokedAccess,
 
-    /// <summary>A third party handed over a leadership whose session was created below feature level 16.</summary>
-    HandoverBelowLevel16,
+    /// <summary>The group recovered from possible data loss, and the work outlasted the grace period.</summary>
+    Recovery,
     MaxHold,
     MaxWindDown,
     UnrenewedLease,

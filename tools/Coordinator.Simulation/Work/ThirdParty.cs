@@ -6,7 +6,7 @@ using Coordinator.Simulation.Invariants;
 
 namespace Coordinator.Simulation.Work;
 
-/// <summary>An operator or script that looks up a holder, and then moves or ends its grant.</summary>
+/// <summary>An operator or script that moves or ends the grants of holders, or revokes their access.</summary>
 internal sealed class ThirdParty(SimulatedWorld world, Prng random)
 {
     private const string Name = "third party";
@@ -21,8 +21,25 @@ internal sealed class ThirdParty(SimulatedWorld world, Prng random)
         _ => false,
     };
 
-    public static bool IsHandover(Command? command, GrantId grant) =>
-        command is { Client: Name, HandOver: not null } && (grant.Kind, grant.SessionId) == (HoldingKind.Election, command.SessionId);
+    public static bool IsRevocation(Command? command, GrantId grant) =>
+        command?.PutAccessPolicy?.Policy is { Enabled: true, Roles: [var role] } && !role.Grants.Any(allowed => allowed.Prefix == grant.Name);
+
+    /// <summary>Sets a policy that lets the holders use all resources, or all except one.</summary>
+    public void ChangeAccess()
+    {
+        string? revoked = random.Chance(0.5) ? random.Pick(WorkRequestGenerator.Names) : null;
+        AccessRole role = new()
+        {
+            Name = "holder",
+            Grants =
+            {
+                new AccessGrant { Permissions = { Permission.Read, Permission.Write, Permission.Observe } },
+                WorkRequestGenerator.Names.Where(name => name != revoked).Select(name => new AccessGrant { Prefix = name, Permissions = { Permission.Hold } }),
+            },
+        };
+        AccessPolicy policy = new() { Enabled = true, Roles = { role }, Bindings = { new AccessBinding { Role = role.Name, Everybody = true } } };
+        Submit(new Command { PutAccessPolicy = new() { Policy = policy } });
+    }
 
     public void Intervene()
     {
@@ -31,8 +48,13 @@ internal sealed class ThirdParty(SimulatedWorld world, Prng random)
         if (targets.Length == 0)
             return;
 
-        Command command = CreateCommand(random.Pick(targets));
+        Submit(CreateCommand(random.Pick(targets)));
+    }
+
+    private void Submit(Command command)
+    {
         (command.Client, command.OverHttp) = (Name, command.SessionId != 0);
+        (command.Caller, command.Identity) = (AccessPolicyAdministrator.OperatorName, new() { Name = AccessPolicyAdministrator.OperatorName, Operator = true });
         world.Trace.Add($"third party: {command}");
         world.Leader()?.Newest?.Submit(command, (_, response) => world.Trace.Add($"third party: {response.Result}"));
     }

@@ -9,6 +9,8 @@ internal static class WorkRequestGenerator
 {
     public const string Job = "job";
 
+    public static readonly string[] Names = ["lock/0", "lock/1", "kept", "read-write", "semaphore", "election", "lease/0", "lease/1", Job];
+
     public static AcquireRequest Draw(Prng random)
     {
         TimeSpan lockDelay = TimeSpan.FromSeconds(random.Chance(0.15) ? random.Between(1, 15) : 0);

@@ -22,6 +22,7 @@ internal sealed class WorkSimulation
     private const long Second = 1_000_000;
     private const long FaultsUs = 150 * Second;
     private const long MaxFailureUs = 30 * Second;
+    private const long MaxRestartUs = 3 * Second;
     private const int Holders = 4;
 
     /// <summary>The time without a failure after which a holder must know that the log has ended its grant.</summary>
@@ -63,12 +64,16 @@ internal sealed class WorkSimulation
             StartHolder(number);
 
         // Each seed omits some sources of faults, because one source can mask a bug that another would expose.
+        // Only hanging work outlasts the grace period of a recovery.
+        double recoveryChance = hasHangingWork ? 0.2 : 0.03;
         if (_random.Chance(0.8))
-            Repeat(FailCluster, WorkingHolder.TtlUs, 40 * Second);
+            Repeat(() => _random.Chance(recoveryChance) ? Recover() : FailCluster(), WorkingHolder.TtlUs, 40 * Second);
         if (_random.Chance(0.5))
             Repeat(FailHolder, Second, 40 * Second);
         if (_random.Chance(0.5))
             Repeat(Intervene, Second, 10 * Second);
+        if (_random.Chance(0.25))
+            Repeat(ChangeAccess, Second, 30 * Second);
         CheckNotifications();
 
         _world.Events.RunUntil(FaultsUs + MaxFailureUs);
@@ -84,6 +89,7 @@ internal sealed class WorkSimulation
         Scenario single = InstanceSimulation.CreateScenario(seed, random) with
         {
             Clients = Holders,
+            ClientIdentity = new Identity { Name = "holder" },
             MaxDrift = 0,
             FirstLevel = random.Chance(0.3) ? FeatureLevels.KnownBefore : FeatureLevels.Known,
         };
@@ -147,6 +153,15 @@ internal sealed class WorkSimulation
         return durationUs;
     }
 
+    private long Recover()
+    {
+        _world.Trace.Add($"fault: the group recovers");
+        GroupRecovery.Run(_world, _random.Fork());
+        _evidence.OnRecovered();
+        _clusterFailsUntilUs = NowUs + MaxRestartUs;
+        return MaxRestartUs;
+    }
+
     private long FailHolder()
     {
         WorkingHolder holder = _random.Pick(_holders);
@@ -171,19 +186,25 @@ internal sealed class WorkSimulation
         return 0;
     }
 
+    private long ChangeAccess()
+    {
+        new ThirdParty(_world, _random.Fork()).ChangeAccess();
+        return 0;
+    }
+
     /// <summary>Checks that no exception lets work continue without a canceled <c>LostToken</c>.</summary>
     private void CheckNotifications()
     {
         foreach (SimulatedHandle handle in _holders.SelectMany(holder => holder.Handles).Where(handle => handle is { LostAtUs: null, IsUnrenewedLease: false }))
         {
-            if (handle.Request.Names.Select(name => _evidence.FindEnd(handle.IdOf(name))).OfType<CommittedEntry>().FirstOrDefault() is not { } end)
+            if (handle.Request.Names.Select(name => _evidence.EndedAtUs(handle.IdOf(name))).Min() is not { } endedAtUs)
                 continue;
 
-            long reachableFromUs = handle.Holder.Failures.Select(failure => failure.ToUs).Append(_clusterFailsUntilUs).Append(end.AppliedAtUs).Max();
+            long reachableFromUs = handle.Holder.Failures.Select(failure => failure.ToUs).Append(_clusterFailsUntilUs).Append(endedAtUs).Max();
             Require(
                 NowUs < reachableFromUs + MaxNotificationUs,
                 "working holders are notified",
-                $"{handle.Holder} still relies on {handle}, which entry {end.Index} ({end.Command?.OperationCase}) ended");
+                $"{handle.Holder} still relies on {handle}, which ended at {endedAtUs / 1_000} ms");
         }
 
         _world.Events.After(Second / 2, CheckNotifications);

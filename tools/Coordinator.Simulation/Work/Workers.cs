@@ -62,9 +62,8 @@ internal sealed class Workers(SimulatedWorld world, OverlapEvidence evidence, lo
             await WindDownAsync(handle);
 
         // A lock delay promises lost work some more time, for example for its requests that are still in flight.
-        // An unrenewed lease does not wind down, so its holder's release takes effect immediately.
         world.Trace.Add($"{holder}: stops working under {handle}");
-        if (handle is { LostAtUs: not null, CollectedAtUs: null, Lease: null or { IsRenewed: true } } && handle.Request.LockDelay > TimeSpan.Zero)
+        if (handle is { LostAtUs: not null, CollectedAtUs: null } && handle.Request.LockDelay > TimeSpan.Zero)
             world.Events.After((long)handle.Request.LockDelay.TotalMicroseconds, () => Array.ForEach(parts, _judge.End));
         else
             Array.ForEach(parts, _judge.End);
@@ -113,7 +112,7 @@ internal sealed class Workers(SimulatedWorld world, OverlapEvidence evidence, lo
         await handle.Holder.Process.DelayAsync(durationUs);
 
         bool hasOutlastedTtl = NowUs - handle.LostAtUs > WorkingHolder.TtlUs;
-        if (hasOutlastedTtl && evidence.FindEnd(handle.IdOf(handle.Request.Names[0])) is null)
+        if (hasOutlastedTtl && evidence.EndedAtUs(handle.IdOf(handle.Request.Names[0])) is null)
             world.Coverage.Count(KeptEventOf(handle.Request));
     }
 
