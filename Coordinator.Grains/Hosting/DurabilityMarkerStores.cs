@@ -67,7 +67,7 @@ internal sealed class DurabilityMarkerStores
     public void RegisterHost()
     {
         if (_ownHosts is not null)
-            _record = new HostRecordRenewer(_ownHosts, new PooledHostConnection(_table!.Connections), _log);
+            _record = new HostRecordRenewer(_ownHosts, new PooledHostConnection(_table!.Connections), Options.Folder, _log);
     }
 
     public async Task CloseAsync()

@@ -17,7 +17,7 @@ public sealed class ZoneFailoverTests(ITestOutputHelper output)
     public Task A_failover_that_loses_a_takeover_gives_no_grant_two_holders_with_direct_connections() => RunAsync("direct", "outage");
 
     [FactWithMachines]
-    public Task A_failover_that_loses_a_takeover_gives_no_grant_two_holders_through_the_database() => RunAsync("through-database", "outage");
+    public Task A_failover_that_loses_a_takeover_and_keeps_the_timeline_gives_no_grant_two_holders() => RunAsync("through-database", "disk-outage");
 
     [FactWithMachines]
     public Task A_lossless_failover_keeps_all_grants_with_direct_connections() => RunAsync("direct", "lossless");

@@ -10,14 +10,15 @@ public sealed class HostRegistrationTests
 {
     private const long Second = 1_000_000;
 
-    private static readonly DatabaseTimeline First = new(System: 1, Number: 1);
+    private static readonly DatabaseRun First = new(System: 1, Timeline: 1, Start: 100);
     private static readonly PeerKey Key = new(0, new PeerId(1));
     private static readonly StorageMark Mark = new(Guid.NewGuid(), Epoch: 5, WriteSeq: 9);
 
     private readonly HostRegistration _primary = new(Guid.NewGuid(), "primary");
     private readonly HostRegistration _other = new(Guid.NewGuid(), "other");
+    private readonly Dictionary<Guid, long> _exited = [];
     private Dictionary<Guid, HostRecord> _records = [];
-    private DatabaseTimeline _timeline = First;
+    private DatabaseRun _run = First;
     private TimeSpan _now = TimeSpan.FromDays(1);
 
     [Fact]
@@ -29,9 +30,9 @@ public sealed class HostRegistrationTests
 
         Promote(standby);
 
-        Assert.Equal((TimelineAction.Wait, "other"), Decide());
+        Assert.Equal((RunAction.Wait, "other"), Decide());
         Pass(seconds: 15, _primary);
-        Assert.Equal((TimelineAction.Recover, "other"), Decide());
+        Assert.Equal((RunAction.Recover, "other"), Decide());
     }
 
     [Fact]
@@ -42,7 +43,7 @@ public sealed class HostRegistrationTests
 
         Promote(_records);
 
-        Assert.Equal(TimelineAction.Continue, Decide().Action);
+        Assert.Equal(RunAction.Continue, Decide().Action);
     }
 
     [Theory]
@@ -67,7 +68,7 @@ public sealed class HostRegistrationTests
 
         Promote(_records);
 
-        Assert.Equal(TimelineAction.Wait, Decide().Action);
+        Assert.Equal(RunAction.Wait, Decide().Action);
     }
 
     [Fact]
@@ -81,7 +82,7 @@ public sealed class HostRegistrationTests
         Promote(_records);
         Exchange(third);
 
-        Assert.Equal((TimelineAction.Wait, "other"), Decide());
+        Assert.Equal((RunAction.Wait, "other"), Decide());
     }
 
     [Fact]
@@ -89,25 +90,26 @@ public sealed class HostRegistrationTests
     {
         Exchange(_other, _primary);
         Promote(_records);
-        DatabaseTimeline recovered = _timeline;
+        DatabaseRun recovered = _run;
 
         Promote(_records);
 
-        Assert.Equal(TimelineAction.Wait, Decide().Action);
-        Assert.Equal(TimelineAction.Continue, Decide(recovered).Action);
+        Assert.Equal(RunAction.Wait, Decide().Action);
+        Assert.Equal(RunAction.Continue, Decide(recovered).Action);
     }
 
     [Fact]
     public void The_records_from_before_pg_upgrade_delay_no_failover()
     {
-        _timeline = First with { Number = 3 };
+        _run = First with { Timeline = 3 };
         Exchange(_other, _primary);
-        DatabaseTimeline upgraded = _timeline = new DatabaseTimeline(System: 2, Number: 1);
+        Restart(_records);
+        DatabaseRun upgraded = _run = _run with { System = 2, Timeline = 1 };
         Exchange(_primary);
 
         Promote(_records);
 
-        Assert.Equal(TimelineAction.Continue, Decide(upgraded).Action);
+        Assert.Equal(RunAction.Continue, Decide(upgraded).Action);
     }
 
     [Fact]
@@ -120,7 +122,7 @@ public sealed class HostRegistrationTests
         _now += TimeSpan.FromSeconds(45);
         Promote(standby);
 
-        LostActivation loss = Assert.Single(Exchange(_other, HostState.Stopped));
+        SuspectedLoss loss = Assert.Single(Exchange(_other, HostState.Stopped));
 
         // The former server can have accepted commits until the host's next renewal was due.
         Assert.Equal(new GracePeriod(0, 80 * Second), loss.Remaining);
@@ -139,7 +141,7 @@ public sealed class HostRegistrationTests
 
         Promote(standby);
 
-        Assert.Equal(reports, Exchange(_other, HostState.Active).Count);
+        Assert.Equal(reports, Exchange(_other, HostState.Active).Count(loss => loss.RequiresRecovery(Mark)));
     }
 
     [Theory]
@@ -150,23 +152,148 @@ public sealed class HostRegistrationTests
     [InlineData(true, 4, 10, 0, true)]
     public void After_a_recovery_only_holders_that_can_outlast_it_require_another(bool hasOtherStorage, long epoch, long ttl, long remaining, bool expected)
     {
-        LostActivation loss = new(Key, Mark, new GracePeriod(0, ttl * Second), new GracePeriod(0, remaining * Second));
+        SuspectedLoss loss = new(Key, Mark, IsCountLost: true, new GracePeriod(0, ttl * Second), new GracePeriod(0, remaining * Second));
 
         Assert.Equal(expected, loss.RequiresRecovery(new StorageMark(hasOtherStorage ? Guid.NewGuid() : Mark.StorageId, epoch, WriteSeq: 9)));
     }
 
-    private (TimelineAction Action, string Unchecked) Decide(DatabaseTimeline? verified = null)
+    [Theory]
+    [InlineData(1)]
+    [InlineData(0)]
+    public void A_restart_needs_the_confirmation_of_every_active_host_even_without_a_timeline(long known)
+    {
+        DatabaseRun first = _run = First with { System = known, Timeline = known };
+        Exchange(_other, _primary);
+
+        Restart(_records);
+
+        Assert.Equal((RunAction.Wait, "other"), Decide(first));
+        Exchange(_other);
+        Assert.Equal(RunAction.Continue, Decide(first).Action);
+    }
+
+    [Fact]
+    public void A_host_of_the_previous_release_is_awaited_only_on_a_new_timeline()
+    {
+        Exchange(_other);
+        _records[_other.Id] = _records[_other.Id] with { Run = First with { Start = 0 } };
+        Exchange(_primary);
+
+        Restart(_records);
+        Assert.Equal(RunAction.Continue, Decide().Action);
+        DatabaseRun restarted = _run;
+        Promote(_records);
+        Assert.Equal((RunAction.Wait, "other"), Decide(restarted));
+    }
+
+    [Theory]
+    [InlineData(10, false)]
+    [InlineData(9, true)]
+    public void A_host_reports_a_lost_write_of_an_activation_that_the_database_has(long storedWrite, bool expected)
+    {
+        HostActivation activation = _other.Add(Key, Mark, _now);
+        Exchange(_other);
+        activation.Mark = Mark with { WriteSeq = 10 };
+        Restart(_records);
+
+        SuspectedLoss loss = Assert.Single(Exchange(_other, HostState.Active));
+
+        Assert.Equal(expected, loss.RequiresRecovery(Mark with { Epoch = Mark.Epoch + 1, WriteSeq = storedWrite }));
+        Assert.False(loss.RequiresRecovery(stored: null));
+    }
+
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(2, false)]
+    public void A_missing_record_is_no_loss_on_a_server_with_another_identifier(long system, bool expected)
+    {
+        _other.Add(Key, Mark, _now);
+        Exchange(_other);
+        Restart([]);
+        _run = _run with { System = system };
+
+        Assert.Equal(expected, Assert.Single(Exchange(_other, HostState.Active)).IsCountLost);
+    }
+
+    [Fact]
+    public void A_host_reports_a_count_that_falls_without_a_restart()
+    {
+        Exchange(_other);
+        Dictionary<Guid, HostRecord> dump = new(_records);
+        _other.Add(Key, Mark, _now);
+        Exchange(_other);
+        _records = dump;
+
+        Assert.True(Assert.Single(Exchange(_other, HostState.Active)).RequiresRecovery(Mark));
+    }
+
+    [Theory]
+    [InlineData(0, false, "Continue")]
+    [InlineData(1, false, "Wait")]
+    [InlineData(0, true, "Wait")]
+    public void A_marker_directory_answers_for_an_exited_host_with_the_stored_count_on_the_same_timeline(long count, bool isPromoted, string expected)
+    {
+        Exchange(_other, _primary);
+        _exited[_other.Id] = count;
+
+        if (isPromoted)
+            Promote(_records);
+        else
+            Restart(_records);
+
+        Assert.Equal(expected, $"{Decide().Action}");
+    }
+
+    [Theory]
+    [InlineData(false, 7)]
+    [InlineData(true, 0)]
+    public void Commands_wait_for_a_TTL_from_the_first_arrival_unless_all_hosts_had_stopped(bool hasStopped, int remainingSeconds)
+    {
+        HostRegistration late = new(Guid.NewGuid(), "late");
+        Exchange(_other, hasStopped ? HostState.Stopped : HostState.Active);
+        Restart(_records);
+        Exchange(_primary);
+        _now += TimeSpan.FromSeconds(3);
+
+        Exchange(late);
+
+        Assert.All([_primary, late], host => Assert.Equal(TimeSpan.FromSeconds(remainingSeconds), host.GetCommandDelay(_now)));
+    }
+
+    [Fact]
+    public void A_host_that_caused_a_recovery_does_not_delay_the_commands_after_a_later_cold_start()
+    {
+        HostRegistration next = new(Guid.NewGuid(), "next");
+        Exchange(_other);
+        Restart(_records);
+        Pass(seconds: 20, _primary);
+        Exchange(_primary, HostState.Stopped);
+        Restart(_records);
+
+        Exchange(next);
+
+        Assert.Equal(TimeSpan.Zero, next.GetCommandDelay(_now));
+    }
+
+    private (RunAction Action, string Unconfirmed) Decide(DatabaseRun? verified = null)
     {
         Exchange(_primary);
-        TimelineVerdict verdict = _primary.Decide(verified ?? First, isLossless: false, _now);
-        return (verdict.Action, string.Join(' ', verdict.Unchecked));
+        RunVerdict verdict = _primary.Decide(verified ?? First, isLossless: false, _now);
+        return (verdict.Action, string.Join(' ', verdict.Unconfirmed));
     }
 
     private void Promote(Dictionary<Guid, HostRecord> standby)
     {
         _records = standby;
-        _timeline = _timeline with { Number = _timeline.Number + 1 };
+        _run = _run with { Timeline = _run.Timeline + 1, Start = _run.Start - 1 };
         Exchange(_primary);
+    }
+
+    private void Restart(Dictionary<Guid, HostRecord> disk)
+    {
+        _records = disk;
+        _now += TimeSpan.FromSeconds(1);
+        _run = _run with { Start = (long)_now.TotalMicroseconds };
     }
 
     private void Pass(int seconds, params HostRegistration[] hosts)
@@ -180,12 +307,12 @@ public sealed class HostRegistrationTests
 
     private void Exchange(params HostRegistration[] hosts) => Array.ForEach(hosts, host => Exchange(host, HostState.Active));
 
-    private IReadOnlyList<LostActivation> Exchange(HostRegistration host, HostState state)
+    private IReadOnlyList<SuspectedLoss> Exchange(HostRegistration host, HostState state)
     {
-        if (host.OnRead(new HostReading(_timeline, ServerStart: _timeline.Number, _now, [.. _records.Values]), state, _now) is not { } update)
+        if (host.OnRead(new HostReading(_run, _now, [.. _records.Values]) { ExitedCounts = _exited }, state, _now) is not { } update)
             return [];
 
-        foreach (HostRecord record in update.Overdue.Append(update.Own))
+        foreach (HostRecord record in update.Inactive.Append(update.Own))
             _records[record.Id] = record;
         host.OnUpdated(update, _now);
         return update.Losses;

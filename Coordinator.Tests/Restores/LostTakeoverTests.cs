@@ -91,7 +91,7 @@ public sealed class LostTakeoverTests(PostgresServer server) : InApplicationTest
     }
 
     [Fact]
-    public async Task Keep_alives_are_served_and_writes_wait_until_the_last_instance_has_reached_the_new_server()
+    public async Task Keep_alives_and_renewals_are_served_and_writes_wait_until_the_last_instance_has_reached_the_new_server()
     {
         await using PostgresServer standby = await Server.MakeStandbyAsync();
         using NotedLogs logs = new();
@@ -100,6 +100,8 @@ public sealed class LostTakeoverTests(PostgresServer server) : InApplicationTest
         GroupGateway gateway = primary.Host.GetRunningHost()!.Groups[0];
         CreateSession create = new() { Nonce = ByteString.CopyFrom(Guid.NewGuid().ToByteArray()), TtlUs = (long)WaitTimeout.TotalMicroseconds };
         long session = (await SilosInMemory.ExecuteAsync(gateway, new Command { CreateSession = create })).Result.SessionId;
+        AcquireLease acquire = new() { Name = "orders", Owner = "test", TtlUs = create.TtlUs, Nonce = ByteString.CopyFrom(Guid.NewGuid().ToByteArray()) };
+        long lease = (await SilosInMemory.ExecuteAsync(gateway, new Command { AcquireLease = acquire })).Result.Token;
         await Server.StopAsync();
         await Task.WhenAll(primary.DisconnectAsync(), other.DisconnectAsync());
         await standby.PromoteAsync();
@@ -111,6 +113,8 @@ public sealed class LostTakeoverTests(PostgresServer server) : InApplicationTest
 
         InstanceAvailabilityTracker availability = primary.Host.Services.GetRequiredService<InstanceAvailabilityTracker>();
         await UntilAsync(() => availability.Problem?.Contains("has failed over", StringComparison.Ordinal) == true, () => "the instance names the cause");
+        CommandAnswer renewal = await SilosInMemory.ExecuteAsync(gateway, new Command { RenewLease = new() { Name = "orders", LeaseId = lease } });
+        Assert.Equal(ErrorCode.Ok, renewal.Result.Error);
         Assert.False(writing.IsCompleted);
         other.Connect(standby);
         await writing;

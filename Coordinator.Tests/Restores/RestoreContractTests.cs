@@ -47,15 +47,24 @@ public sealed class RestoreContractTests(PostgresServer server, ITestOutputHelpe
     public Task A_data_folder_reveals_a_restore_that_undoes_a_recovery() => RunAsync(RestoreHost.Embedded, [(DatabaseEvent.RepeatedRestore, true)]);
 
     [Fact]
-    [Trait("Category", "Extended")]
-    public async Task A_running_application_recovers_from_each_restore_of_one_backup()
-    {
-        await using RestorableCluster cluster = new(server, RestoreHost.ApplicationThroughDatabase);
-        RestoreHistory history = new(server, cluster);
-        await history.StartAsync();
+    public Task An_application_without_data_folders_recovers_from_a_snapshot_that_was_taken_while_it_ran() =>
+        RunAsync(RestoreHost.ApplicationThroughDatabase, history => history.RevertToHotSnapshotAsync());
 
-        await history.RevertTwiceAsync();
-    }
+    [Theory]
+    [InlineData(RestoreHost.ApplicationDirect)]
+    [InlineData(RestoreHost.OrleansShared)]
+    [Trait("Category", "Extended")]
+    public Task Silos_without_data_folders_recover_from_a_snapshot_that_was_taken_while_they_ran(RestoreHost host) =>
+        RunAsync(host, history => history.RevertToHotSnapshotAsync());
+
+    [Fact]
+    public Task A_data_folder_answers_for_an_instance_that_stopped_during_an_outage() =>
+        RunAsync(RestoreHost.ApplicationThroughDatabase, history => history.StopDuringOutageAsync());
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public Task A_running_application_recovers_from_each_restore_of_one_backup() =>
+        RunAsync(RestoreHost.ApplicationThroughDatabase, history => history.RevertTwiceAsync());
 
     [Theory]
     [InlineData(RestoreHost.EmbeddedSinglePeer, false)]
@@ -124,6 +133,15 @@ public sealed class RestoreContractTests(PostgresServer server, ITestOutputHelpe
         await history.FailOverAsync(losesWrites: false);
         await history.ApplyAsync(DatabaseEvent.Restart, keepsFolders: false);
         await history.FailOverAsync(losesWrites: true);
+    }
+
+    private async Task RunAsync(RestoreHost host, Func<RestoreHistory, Task> events)
+    {
+        await using RestorableCluster cluster = new(server, host);
+        RestoreHistory history = new(server, cluster);
+        await history.StartAsync();
+
+        await events(history);
     }
 
     private async Task RunAsync(RestoreHost host, (DatabaseEvent, bool)[] events)

@@ -92,6 +92,30 @@ internal sealed class RestoreHistory(PostgresServer server, RestorableCluster cl
         }
     }
 
+    /// <summary>Stops the cluster, loses its folders, and reverts the disk to a snapshot from while it ran.</summary>
+    public async Task RevertToHotSnapshotAsync()
+    {
+        await server.BackUpDiskAsync();
+        await GrantAsync();
+        await cluster.StopAsync();
+        await server.RestoreDiskAsync(startsNewTimeline: false);
+        cluster.LoseFolders();
+
+        Assert.True(await cluster.StartAsync());
+        Assert.Equal(Result.Recovers, await ProbeAsync());
+    }
+
+    /// <summary>Stops the cluster while its database is down, so that no host can record its stop.</summary>
+    public async Task StopDuringOutageAsync()
+    {
+        await server.KillAsync();
+        await cluster.StopAsync();
+        await server.StartAsync();
+
+        Assert.True(await cluster.StartAsync());
+        Assert.Equal(Result.Continues, await ProbeAsync());
+    }
+
     // The table under "Verdicts" in storage.md. The only second holder is the one that guarantees.md lists.
     private Result Expect(DatabaseEvent happening, bool keepsFolders) => happening switch
     {

@@ -39,10 +39,24 @@ public sealed class StorageVerdictPolicyTests
     public void Another_host_causes_a_recovery_despite_a_current_marker()
     {
         PeerEvidence server = Evidence("Timeline", "current") with { IsShared = true };
-        PeerEvidence[] cases = [server with { HasUncheckedHost = true }, server with { Change = StorageChange.None, LostActivations = default(GracePeriod) }];
+        PeerEvidence[] cases = [server with { HasUnconfirmedHost = true }, server with { Change = StorageChange.None, LostActivations = default(GracePeriod) }];
 
         Assert.All(cases, evidence => Assert.Equal(StorageAction.Recover, StorageVerdictPolicy.Decide(evidence).Action));
         Assert.All(cases, evidence => Assert.Equal(StorageAction.Continue, StorageVerdictPolicy.Decide(evidence with { IsTrusted = true }).Action));
+    }
+
+    [Theory]
+    [InlineData("None", "none", true, true)]
+    [InlineData("None", "ahead", false, false)]
+    [InlineData("Timeline", "ahead", false, true)]
+    [InlineData("Copy", "none", false, false)]
+    [InlineData("Server", "none", false, true)]
+    public void A_peer_waits_for_the_hosts_of_a_new_run_unless_its_own_evidence_decides(string change, string marker, bool application, bool server)
+    {
+        PeerEvidence evidence = Evidence(change, marker) with { IsShared = true, IsNewRun = true };
+
+        Assert.Equal(application, StorageVerdictPolicy.AwaitsOtherHosts(evidence with { IsApplication = true }));
+        Assert.Equal(server, StorageVerdictPolicy.AwaitsOtherHosts(evidence));
     }
 
     [Theory]

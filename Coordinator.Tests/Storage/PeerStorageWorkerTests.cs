@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Coordinator.Grains;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Storage;
@@ -41,8 +42,8 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
-        TimelineVerification timeline = TimelineVerification.Of(isVerified ? peer : peer with { DatabaseStart = peer.DatabaseStart - 1 });
-        FailoverGuard guard = new(new HostRegistry(), new HostActivation(peer.Key, default), timeline, isLossless: false, NullLogger.Instance);
+        RunVerification run = RunVerification.Of(isVerified ? peer : peer with { DatabaseStart = peer.DatabaseStart - 1 });
+        FailoverGuard guard = new(new HostRegistry(), new HostActivation(peer.Key, default), run, new WitnessOptions(), NullLogger.Instance);
         await using PeerStorageWorker worker = new(
             peer.Key, database, marker: null, "test", input => _posted.Writer.TryWrite(input), TimeProvider.System, NullLogger.Instance, failovers: guard);
 

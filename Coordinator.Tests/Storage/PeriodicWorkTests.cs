@@ -25,10 +25,12 @@ public sealed class PeriodicWorkTests(PostgresServer server) : IClassFixture<Pos
 
     private static async Task RenewHostRecordAsync(NpgsqlConnection connection, int process)
     {
-        HostReading known = new(default, ConnectionSource.ServerStartOf(connection), TimeSpan.Zero, []);
+        HostReading known = new(new DatabaseRun(0, 0, ConnectionSource.ServerStartOf(connection)), TimeSpan.Zero, []);
         HostReading reading = await HostRecordTable.ReadAsync(connection, known);
-        HostRecord own = new(new Guid(process, 0, 0, new byte[8]), "shop-5d9c7b6f4-x2k8p", HostState.Active, default, 1, TimeSpan.Zero, 1);
-        await HostRecordTable.WriteAsync(connection, new HostUpdate([], own, [], []), reading.ServerStart);
+        Guid id = new(process, 0, 0, new byte[8]);
+        long version = reading.Records.FirstOrDefault(record => record.Id == id)?.Version ?? 0;
+        HostRecord own = new(id, "shop-5d9c7b6f4-x2k8p", HostState.Active, reading.Run, version + 1, TimeSpan.Zero, 1);
+        await HostRecordTable.WriteAsync(connection, new HostUpdate([], own, [], []));
     }
 
     private async Task AssertPagesAsync(PeriodicWork work, int minutes)

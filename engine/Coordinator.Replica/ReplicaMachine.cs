@@ -44,13 +44,9 @@ internal sealed class ReplicaMachine
     private readonly EntryApplier _applier;
     private readonly IncomingPeerMessageHandler _incoming;
     private readonly OutgoingPeerMessageSender _outgoing;
+    private readonly CommandGate _gate;
     private ulong _activationCount;
     private long _tickedUs;
-
-    /// <summary>
-    /// Whether the database has a new timeline that the other hosts have not checked (safety rule 35).
-    /// </summary>
-    private bool _isTimelineUnverified;
 
     /// <summary>Creates a replica from a peer's stored state.</summary>
     /// <param name="loaded">
@@ -84,6 +80,7 @@ internal sealed class ReplicaMachine
         _gracePeriodEnd = new GracePeriodEndEstimator(_replica, _time);
         _leaseGracePeriodEnd = new GracePeriodEndEstimator(_replica, _time);
         var envelopes = new EnvelopeFactory(_replica, _peers, checks, _time);
+        _gate = new CommandGate(_replica);
         _ownership = new StorageOwnershipVerifier(_replica, rounds);
         _rollbackDetector = new StorageRollbackDetector(_replica, _peers, envelopes, _ownership);
         _stall = new StorageStallDetector(_replica, _ownership);
@@ -122,7 +119,7 @@ internal sealed class ReplicaMachine
 
     public ServiceState Service => _replica.Service;
 
-    public string? Detail => _service.Detail;
+    public string? Detail => Service == ServiceState.Running && _gate.IsClosed ? CommandGate.ClosedDetail : _service.Detail;
 
     public PeerKey Key => _replica.Key;
 
@@ -284,6 +281,9 @@ internal sealed class ReplicaMachine
     public void Receive(Envelope envelope)
     {
         ArgumentNullException.ThrowIfNull(envelope);
+        if (_gate.Rejects(envelope.Message))
+            return;
+
         if (envelope.Message.Type == MessageType.ReadIndex)
             _lockBatcher.EndDelay();
         _incoming.Receive(envelope);
@@ -479,7 +479,7 @@ internal sealed class ReplicaMachine
     internal void Replaced(long epoch) => _service.OnReplaced(epoch);
 
     /// <summary>
-    /// Reports an epoch from a database server whose timeline the peer has not verified. Such a read confirms nothing,
+    /// Reports an epoch from a database server on which the peer has not reactivated. Such a read confirms nothing,
     /// so a running peer reactivates (safety rule 35).
     /// </summary>
     internal void EpochReadOnOtherServer(long asked, long? stored)
@@ -558,33 +558,22 @@ internal sealed class ReplicaMachine
 
         _rollbackDetector.ObservedPositions.StoreAgain(_replica.NowUs);
         Activate(loaded);
-        _isTimelineUnverified = false;
         _service.Run();
         _applier.MembershipChanged();
     }
 
     /// <summary>
-    /// Restricts a single voter that has just reactivated on a new timeline to keep-alives (safety rule 35). Commands
-    /// and linearizable reads wait for <see cref="TimelineVerified"/>.
+    /// Restricts a replica that has just reactivated on a new run of its database to keep-alives and lease renewals
+    /// (safety rule 35). Other commands and linearizable reads wait for <see cref="RunVerified"/>.
     /// </summary>
-    internal void AwaitTimelineVerification()
-    {
-        if (Service != ServiceState.Running)
-            return;
-
-        _isTimelineUnverified = true;
-        _service.Detail = TimelineVerification.PendingDetail;
-    }
+    internal void AwaitRunVerification() => _gate.AwaitHosts();
 
     /// <summary>Ends the restriction of the activation with the given epoch.</summary>
-    internal void TimelineVerified(long epoch)
+    /// <param name="commandDelay">The time for which commands continue to wait.</param>
+    internal void RunVerified(long epoch, TimeSpan commandDelay)
     {
-        if (!IsRunningAt(epoch))
-            return;
-
-        _isTimelineUnverified = false;
-        _quiescence.Touch();
-        _service.Run();
+        if (epoch == _replica.Stored.Epoch)
+            _gate.OpenAfter(commandDelay);
     }
 
     /// <summary>
@@ -719,15 +708,18 @@ internal sealed class ReplicaMachine
 
     private void BeginRequests()
     {
-        if (_isTimelineUnverified)
+        if (_gate.IsClosed)
         {
             _proposer.ProposeOnlyKeepAlives();
-            return;
+        }
+        else
+        {
+            _proposer.Propose();
+            _divergence.ProposeIfDue();
         }
 
-        _proposer.Propose();
-        _divergence.ProposeIfDue();
-        _reads.BeginRound();
+        if (!_gate.AwaitsHosts)
+            _reads.BeginRound();
     }
 
     private void Tick()
@@ -768,7 +760,7 @@ internal sealed class ReplicaMachine
     /// <summary>
     /// Returns whether the replica has no current or scheduled work. Epoch checks do not count as work.
     /// </summary>
-    private bool IsIdle() => Service == ServiceState.Running && State.NextDueUs == long.MaxValue
+    private bool IsIdle() => Service == ServiceState.Running && !_gate.IsClosed && State.NextDueUs == long.MaxValue
         && IsLogSettled() && HasNoPendingRequests() && _rollbackDetector.IsIdle;
 
     private bool IsLogSettled() => IsWholeLogApplied() && !Raft.HasReady && IsEverythingStored();

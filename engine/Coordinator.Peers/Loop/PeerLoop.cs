@@ -99,16 +99,13 @@ internal sealed class PeerLoop : IAsyncDisposable
         _failovers = activated.Failovers;
         Database = database;
         Memory = options.Memory;
-        DatabaseStart = activated.Loaded.DatabaseStart;
 
         _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence) { Clocks = activated.Clocks };
         SnapshotLoadLimiter.OfProcess.Release(Key);
         _storage = new PeerStorageWorker(
-            activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed, _failovers)
-        {
-            IsOnlyPeer = () => IsAlone,
-        };
+            activated.Loaded.Key, database, activated.DurabilityMarker, owner, Post, time, log, activated.Committed, _failovers);
+        UseVerifiedRun(activated.Loaded.Epoch, activated.Loaded.DatabaseStart);
 
         _status = _replica.GetStatus();
         if (_status.Service is ServiceState.Stopped or ServiceState.Quarantined)
@@ -327,13 +324,12 @@ internal sealed class PeerLoop : IAsyncDisposable
             case PeerLoopInput.Reactivated reactivated:
                 Resume(reactivated);
                 break;
-            case PeerLoopInput.TimelineVerified verified:
-                _replica.TimelineVerified(verified.Epoch);
-                DatabaseStart = verified.DatabaseStart;
+            case PeerLoopInput.RunVerified verified:
+                UseVerifiedRun(verified.Epoch, verified.DatabaseStart);
                 break;
-            case PeerLoopInput.TimelineRejected:
+            case PeerLoopInput.RunRejected:
                 _needsNewVerdict = true;
-                _replica.Halt(ServiceState.Suspended, "The database has failed over, and might have lost the changes of another instance.");
+                _replica.Halt(ServiceState.Suspended, "The database has failed over or restarted, and might have lost the changes of another instance.");
                 break;
             case PeerLoopInput.DurabilityMarkerRecorded recorded:
                 OnDurabilityMarkerRecorded(recorded.Mark);
@@ -345,7 +341,7 @@ internal sealed class PeerLoop : IAsyncDisposable
                 _isDamageRefuted = true;
                 _leadershipChanged();
                 break;
-            case PeerLoopInput.LostOnNewTimeline when _isShared:
+            case PeerLoopInput.LostOnNewRun when _isShared:
                 _needsNewVerdict = true;
                 _leadershipChanged();
                 break;
@@ -378,13 +374,19 @@ internal sealed class PeerLoop : IAsyncDisposable
     {
         _replica.Reactivated(reactivated.Loaded);
         SnapshotLoadLimiter.OfProcess.Release(Key);
-        if (reactivated.IsTimelineUnverified)
-            _replica.AwaitTimelineVerification();
+        if (reactivated.IsRunUnverified)
+            _replica.AwaitRunVerification();
         else
-            DatabaseStart = reactivated.Loaded.DatabaseStart;
+            UseVerifiedRun(reactivated.Loaded.Epoch, reactivated.Loaded.DatabaseStart);
 
         if (IsAlone)
             _replica.Campaign();
+    }
+
+    private void UseVerifiedRun(long epoch, long databaseStart)
+    {
+        _replica.RunVerified(epoch, _failovers?.CommandDelay ?? TimeSpan.Zero);
+        DatabaseStart = databaseStart;
     }
 
     /// <summary>Lets the host remember this turn's TTLs before any caller can rely on them (safety rule 35).</summary>

@@ -41,25 +41,25 @@ internal abstract record PeerLoopInput
 
     internal sealed record EpochRead(long Asked, bool Available, long? Stored) : PeerLoopInput;
 
-    /// <summary>An epoch from a database server whose timeline the peer has not verified.</summary>
+    /// <summary>An epoch from a database server on which the peer has not reactivated.</summary>
     internal sealed record EpochReadOnOtherServer(long Asked, long? Stored) : PeerLoopInput;
 
     internal sealed record SnapshotWritten(long Epoch, long Id, SnapshotSize? Size) : PeerLoopInput;
 
-    /// <param name="IsTimelineUnverified">Whether the peer must wait for <see cref="TimelineVerified"/>.</param>
-    internal sealed record Reactivated(LoadedPeer Loaded, bool IsTimelineUnverified = false) : PeerLoopInput;
+    /// <param name="IsRunUnverified">Whether the peer must wait for <see cref="RunVerified"/>.</param>
+    internal sealed record Reactivated(LoadedPeer Loaded, bool IsRunUnverified = false) : PeerLoopInput;
 
-    internal sealed record TimelineVerified(long Epoch, long DatabaseStart) : PeerLoopInput;
+    internal sealed record RunVerified(long Epoch, long DatabaseStart) : PeerLoopInput;
 
-    /// <summary>Another host has not checked a new timeline in time, so the peer needs a new verdict.</summary>
-    internal sealed record TimelineRejected : PeerLoopInput;
+    /// <summary>Another host has not confirmed a new run in time, so the peer needs a new verdict.</summary>
+    internal sealed record RunRejected : PeerLoopInput;
 
     internal sealed record DurabilityMarkerRecorded(StorageMark Mark) : PeerLoopInput;
 
     internal sealed record RolledBack(string Why) : PeerLoopInput;
 
-    /// <summary>The rollback that stopped a running peer came with a new timeline.</summary>
-    internal sealed record LostOnNewTimeline : PeerLoopInput;
+    /// <summary>The rollback that stopped a running peer came with a failover or restart of its database.</summary>
+    internal sealed record LostOnNewRun : PeerLoopInput;
 
     /// <summary>The rows of a peer that was quarantined without proof of damage are intact.</summary>
     internal sealed record DamageRefuted : PeerLoopInput;

@@ -35,12 +35,9 @@ internal sealed class PeerStorageWorker(
     private Task _reactivation = Task.CompletedTask;
     private Task _cleaning = Task.CompletedTask;
     private Task _recording = Task.CompletedTask;
-    private Task _timelineCheck = Task.CompletedTask;
+    private Task _runCheck = Task.CompletedTask;
     private Task? _lateCopies;
     private bool _isVerifying;
-
-    /// <summary>Returns whether the peer's group has no other peer.</summary>
-    public Func<bool> IsOnlyPeer { get; init; } = () => false;
 
     private SnapshotPersister Snapshots => new(key, database, _time, log);
 
@@ -75,7 +72,7 @@ internal sealed class PeerStorageWorker(
         await _stopping.CancelInCallerContextAsync();
         await SingleThreadTaskCombinators.WhenAll(_write, _epochRead, _snapshot, _reactivation, _cleaning, _recording, _lateCopies ?? Task.CompletedTask);
         await _epochFailure;
-        await _timelineCheck;
+        await _runCheck;
         await GuardAsync(_verifier.VerifyAsync());
         _stopping.Dispose();
     }
@@ -133,6 +130,7 @@ internal sealed class PeerStorageWorker(
             if (outcome == WriteOutcome.Committed)
             {
                 committed?.Invoke(write);
+                failovers?.OnCommitted(write);
                 _verifier.Committed(write);
             }
 
@@ -236,7 +234,7 @@ internal sealed class PeerStorageWorker(
 
                 post(new PeerLoopInput.DurabilityMarkerRecorded(record.Mark));
                 if (record.Verdict is not null && await _verifier.EndAsync(_stopping.Token))
-                    post(new PeerLoopInput.LostOnNewTimeline());
+                    post(new PeerLoopInput.LostOnNewRun());
 
                 return;
             }
@@ -298,7 +296,7 @@ internal sealed class PeerStorageWorker(
                     key, request.Epoch, request.AcknowledgedWriteSeq, owner, _stopping.Token);
                 if (result is ActivationResult.Activated { Peer: var loaded } && failovers?.OnReactivated(loaded) == true)
                 {
-                    await ResumeOnNewTimelineAsync(loaded);
+                    ResumeOnNewRun(loaded);
                     return;
                 }
 
@@ -321,31 +319,20 @@ internal sealed class PeerStorageWorker(
         }
     }
 
-    /// <summary>
-    /// Resumes the peer when the other hosts have checked the new timeline (safety rule 35). Only a peer without other
-    /// peers serves keep-alives in the meantime.
-    /// </summary>
-    private async Task ResumeOnNewTimelineAsync(LoadedPeer loaded)
+    /// <summary>Lets the peer serve keep-alives until the hosts have confirmed the new run (safety rule 35).</summary>
+    private void ResumeOnNewRun(LoadedPeer loaded)
     {
         PeerHostLogMessages.Reactivated(log, key.ToString(), loaded.Epoch);
-        if (IsOnlyPeer())
-        {
-            post(new PeerLoopInput.Reactivated(loaded, IsTimelineUnverified: true));
-            _timelineCheck = StartAfter(_timelineCheck, VerifyTimelineAsync, new PeerLoopInput.TimelineVerified(loaded.Epoch, loaded.DatabaseStart));
-            return;
-        }
-
-        SnapshotLoadLimiter.OfProcess.Release(key);
-        await VerifyTimelineAsync(new PeerLoopInput.Reactivated(loaded));
+        post(new PeerLoopInput.Reactivated(loaded, IsRunUnverified: true));
+        _runCheck = StartAfter(_runCheck, VerifyRunAsync, new PeerLoopInput.RunVerified(loaded.Epoch, loaded.DatabaseStart));
     }
 
-    /// <param name="resume">The input that lets the peer use the new timeline.</param>
-    private async Task VerifyTimelineAsync(PeerLoopInput resume)
+    private async Task VerifyRunAsync(PeerLoopInput.RunVerified verified)
     {
         try
         {
             bool isVerified = await failovers!.VerifyAsync(_stopping.Token);
-            post(isVerified ? resume : new PeerLoopInput.TimelineRejected());
+            post(isVerified ? verified : new PeerLoopInput.RunRejected());
             if (isVerified)
                 QueueVerification();
         }

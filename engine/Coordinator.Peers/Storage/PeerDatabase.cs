@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Coordinator.Peers.Storage;
 using Coordinator.Peers.Threads;
 using Coordinator.Raft;
+using Coordinator.Replica.Failover;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
 using Microsoft.Extensions.Logging;
@@ -318,6 +319,16 @@ internal sealed class PeerDatabase : IAsyncDisposable
     /// <inheritdoc cref="LostActivationStore.DeleteAsync"/>
     internal Task DeleteLostActivationsAsync(IEnumerable<Guid> storageIds, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => LostActivationStore.DeleteAsync(connection, storageIds), cancellationToken);
+
+    /// <inheritdoc cref="VerifiedRunStore.ReadAsync"/>
+    internal Task<DatabaseRun?> ReadVerifiedRunAsync(Guid storageId, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => VerifiedRunStore.ReadAsync(connection, storageId), cancellationToken);
+
+    internal Task WriteVerifiedRunAsync(Guid storageId, DatabaseRun run, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => VerifiedRunStore.WriteAsync(connection, storageId, run), cancellationToken);
+
+    internal Task DeleteVerifiedRunAsync(Guid storageId, CancellationToken cancellationToken) =>
+        _connections.UseAsync(connection => VerifiedRunStore.DeleteAsync(connection, storageId), cancellationToken);
 
     /// <summary>Takes over the peer from any previous activation (safety rule 2).</summary>
     public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>

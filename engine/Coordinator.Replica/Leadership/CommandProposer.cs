@@ -133,15 +133,24 @@ internal sealed class CommandProposer(
     }
 
     /// <summary>
-    /// Proposes only the keep-alives of sessions, and leaves all commands queued. Their entry has no stamp, so it can
-    /// neither end nor grant anything (safety rule 35).
+    /// Proposes only the keep-alives of sessions and the renewals of leases, and leaves all other commands queued. The
+    /// entry has no stamp, so it can neither end nor grant anything (safety rule 35).
     /// </summary>
     public void ProposeOnlyKeepAlives()
     {
         if (!replica.IsLeader)
+        {
             Reject();
-        else if (_keepAlives.Count > 0)
-            ProposeKeepAlives(renewed: [], shared: []);
+            return;
+        }
+
+        // A command's timeout starts when it can be proposed.
+        foreach (CommandTicket ticket in _commands)
+            ticket.DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs;
+
+        CommandTicket[] renewals = TakeAllSharedRenewals();
+        if (_keepAlives.Count + renewals.Length > 0)
+            ProposeKeepAlives(renewed: [], renewals);
     }
 
     /// <summary>
@@ -232,6 +241,17 @@ internal sealed class CommandProposer(
             return [];
 
         _commands.RemoveRange(0, shared.Length);
+        return shared;
+    }
+
+    /// <summary>Extracts the renewals from anywhere in the queue, whose other commands have no response yet.</summary>
+    private CommandTicket[] TakeAllSharedRenewals()
+    {
+        if (replica.State.FeatureLevel < FeatureLevels.LeasesKeptAlive)
+            return [];
+
+        CommandTicket[] shared = [.. _commands.Where(ticket => replica.State.OnlyExtends(ticket.Command)).Take(MaxSharedRenewals)];
+        _commands.RemoveAll(shared.ToHashSet().Contains);
         return shared;
     }
 

@@ -193,11 +193,12 @@ internal enum CoverageEvent
 
     // Failovers between zones, which are simulated only in a separate range of seeds
     FailoverLostCommits,
-    TimelineVerified,
-    TimelineRejected,
+    DatabaseRunVerified,
+    DatabaseRunRejected,
+    ExitedHostConfirmed,
     LostActivationReported,
     RecoveredFromDataLoss,
-    ExemptedForLongerTtl,
+    ExemptedForNoActiveHost,
     ExemptedForUnknownHost,
 
     // Work under grants, which is simulated only in a separate range of seeds

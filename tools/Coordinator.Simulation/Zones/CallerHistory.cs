@@ -10,7 +10,7 @@ public sealed class CallerHistory
 
     public IList<ObservedWrite> Writes { get; } = [];
 
-    /// <summary>One interval for each failover in which the standby lacked commits.</summary>
+    /// <summary>One interval for each failover or restore that lost commits.</summary>
     public IList<LostInterval> Losses { get; } = [];
 
     /// <summary>One interval for each start of a process, and for each return after 15 s without contact.</summary>
@@ -38,9 +38,12 @@ public sealed record ObservedGrant(GrantKind Kind, string Name, string Holder, l
 /// <summary>One confirmed write of a setting.</summary>
 public sealed record ObservedWrite(string Writer, long Revision, long RequestedUs, long ConfirmedUs);
 
-/// <summary>The time from the last commit that a standby received to the promotion of that standby.</summary>
+/// <summary>The time from the last commit in a standby or snapshot until a server starts on that copy.</summary>
 public sealed record LostInterval(long FromUs, long PromotedUs)
 {
+    /// <summary>Whether any host was running, or had failed without notice, when the copy was made.</summary>
+    public bool HadActiveHost { get; init; } = true;
+
     public bool Intersects(long fromUs, long toUs) => fromUs <= PromotedUs && toUs >= FromUs;
 }
 

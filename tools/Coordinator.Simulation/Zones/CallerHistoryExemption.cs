@@ -1,30 +1,30 @@
 namespace Coordinator.Simulation.Zones;
 
 /// <summary>
-/// An exception that the guarantees page states for failovers. Each one applies only if the earlier observation was
-/// confirmed by commits that the failover lost.
+/// An exception that the guarantees page states for lost commits. Each one applies only if the earlier observation was
+/// confirmed by such commits, and none allows a token or revision to repeat.
 /// </summary>
 public sealed record CallerHistoryExemption(string Name, Func<CallerHistory, CallerHistoryViolation, LostInterval, bool> AppliesTo)
 {
-    /// <summary>The documented minimum, which is repeated here so that a shorter period is noticed.</summary>
-    private const long MinGracePeriodUs = 60_000_000;
+    /// <summary>The documented wait, which is repeated here so that a shorter one is noticed.</summary>
+    private const long DefaultTtlUs = 10_000_000;
 
-    public static readonly CallerHistoryExemption LongerTtl = new("the lost writes used a longer TTL than the remaining data", HasLongerTtl);
+    public static readonly CallerHistoryExemption NoActiveHost = new(
+        "no host was active when the copy was made", (_, violation, loss) => !loss.HadActiveHost && ConcernsGrants(violation));
 
     public static readonly CallerHistoryExemption UnknownHost = new(
-        "a host started or returned after replication had stopped",
-        (history, violation, loss) => history.Arrivals.Any(
-            arrival => loss.Intersects(arrival.FromUs, arrival.ConnectedUs) && arrival.FromUs <= violation.EarlierToUs));
+        "a host that the copy does not show started a run, or granted a TTL above the default", IsByUnknownHost);
 
-    public static IReadOnlyList<CallerHistoryExemption> All { get; } = [LongerTtl, UnknownHost];
+    public static IReadOnlyList<CallerHistoryExemption> All { get; } = [NoActiveHost, UnknownHost];
 
-    private static bool HasLongerTtl(CallerHistory history, CallerHistoryViolation violation, LostInterval loss)
+    private static bool ConcernsGrants(CallerHistoryViolation violation) =>
+        violation.Invariant.Length > 0;
+
+    private static bool IsByUnknownHost(CallerHistory history, CallerHistoryViolation violation, LostInterval loss)
     {
-        if (violation.FormerGrant is not { TtlUs: > MinGracePeriodUs } former)
+        if (!ConcernsGrants(violation) || violation.FormerGrant is { TtlUs: <= DefaultTtlUs })
             return false;
 
-        bool isLease = former.Kind == GrantKind.Lease;
-        IEnumerable<ObservedGrant> replicated = history.Grants.Where(grant => !history.Losses.Any(lost => lost.Intersects(grant.RequestedUs, grant.GrantedUs)));
-        return !replicated.Any(grant => grant.GrantedUs < loss.FromUs && grant.Kind == GrantKind.Lease == isLease && grant.TtlUs >= former.TtlUs);
+        return history.Arrivals.Any(arrival => loss.Intersects(arrival.FromUs, arrival.ConnectedUs) && arrival.FromUs <= violation.EarlierToUs);
     }
 }

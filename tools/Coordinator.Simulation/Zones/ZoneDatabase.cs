@@ -5,48 +5,52 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Zones;
 
-/// <summary>One writable database server, with the row of a single peer and the rows of safety rule 35.</summary>
-internal sealed class ZoneDatabase(SimulatedPeerRow row, long timeline)
+/// <summary>One run of a writable database server, with the row of a single peer and the rows of rule 35.</summary>
+internal sealed class ZoneDatabase(SimulatedPeerRow row, DatabaseRun run)
 {
-    private const long SystemId = 1;
-
     private Dictionary<Guid, HostRecord> _records = [];
     private Dictionary<Guid, GracePeriod> _losses = [];
 
     public SimulatedPeerRow Row { get; set; } = row;
 
-    public DatabaseMoment Moment => new(SystemId, timeline, Lsn: 0);
+    public DatabaseRun Run => run;
 
-    /// <summary>Identifies the server. Each simulated server starts once.</summary>
-    public long ServerStart => timeline;
+    public DatabaseMoment Moment => new(run.System, run.Timeline, Lsn: 0);
+
+    public StorageMark Position => new(Row.StorageId, Row.Epoch, Row.WriteSeq);
 
     /// <summary>The position in the peer's durability marker row.</summary>
     public DatabaseMoment Marker { get; set; }
 
+    /// <summary>The run on which the peer's storage last started or was recovered, or null.</summary>
+    public DatabaseRun? VerifiedRun { get; set; }
+
     /// <summary>The name of the primary instance, and the number of its heartbeats.</summary>
     public (string? Host, long Heartbeat) Primary { get; set; }
 
-    /// <summary>Returns the server that a standby becomes if it receives no further commit.</summary>
-    public ZoneDatabase CopyToStandby() =>
-        new(Row.Copy(), timeline + 1) { _records = new(_records), _losses = new(_losses), Marker = Marker, Primary = Primary };
+    public bool HasActiveHost => _records.Values.Any(record => record.State == HostState.Active && !record.Precedes(VerifiedRun ?? run));
 
-    public LoadedPeer Load() => Row.Load() with { Moment = Moment, DatabaseStart = ServerStart };
+    /// <summary>Returns a server that starts on a copy of the current data.</summary>
+    public ZoneDatabase CopyTo(DatabaseRun other) =>
+        new(Row.Copy(), other) { _records = new(_records), _losses = new(_losses), Marker = Marker, VerifiedRun = VerifiedRun, Primary = Primary };
 
-    public HostReading ReadHosts(TimeSpan time) => new(DatabaseTimeline.Of(Moment), ServerStart, time, [.. _records.Values]);
+    public LoadedPeer Load() => Row.Load() with { Moment = Moment, DatabaseStart = run.Start };
+
+    public HostReading ReadHosts(TimeSpan time) => new(run, time, [.. _records.Values]);
 
     public void Write(HostUpdate update)
     {
         _records[update.Own.Id] = update.Own;
-        foreach (HostRecord overdue in update.Overdue.Where(IsUnchanged))
-            _records[overdue.Id] = overdue;
+        foreach (HostRecord inactive in update.Inactive.Where(IsUnchanged))
+            _records[inactive.Id] = inactive;
         foreach (HostRecord obsolete in update.Obsolete.Where(IsUnchanged))
             _records.Remove(obsolete.Id);
     }
 
     /// <returns>Whether the loss requires a recovery, and was therefore reported.</returns>
-    public bool Report(LostActivation loss)
+    public bool Report(SuspectedLoss loss)
     {
-        if (!loss.RequiresRecovery(new StorageMark(Row.StorageId, Row.Epoch, Row.WriteSeq)))
+        if (!loss.RequiresRecovery(Position))
             return false;
 
         Row.Epoch++;

@@ -1,6 +1,5 @@
 using Coordinator.Contracts;
 using Coordinator.Replica.Failover;
-using Coordinator.Replica.Storage;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Instances;
 using Coordinator.Simulation.Rollouts;
@@ -30,8 +29,9 @@ internal sealed class ZoneHost
     private long? _renewedUs;
     private bool _isLeaving;
 
-    public ZoneHost(ZoneTopology zones, string name, int zone, bool isApplication, Prng random)
+    public ZoneHost(ZoneTopology zones, string name, int zone, bool isApplication, ZoneMarkerFolder folder, Prng random)
     {
+        Folder = folder;
         (_zones, Name, Zone, IsApplication, _random) = (zones, name, zone, isApplication, random);
         _failoverTimeoutUs = random.Chance(0.5) ? 6 * Second : 30 * Second;
         Process = new VirtualTimeAsyncRunner(zones.World);
@@ -51,8 +51,7 @@ internal sealed class ZoneHost
 
     public HostRegistration Registration { get; }
 
-    /// <summary>The last position that this process has committed, by storage ID.</summary>
-    public Dictionary<Guid, StorageMark> Committed { get; } = [];
+    public ZoneMarkerFolder Folder { get; }
 
     public ZonePeer? Peer { get; private set; }
 
@@ -85,13 +84,13 @@ internal sealed class ZoneHost
         }
     }
 
-    public async Task<TimelineVerdict> VerifyAsync(DatabaseTimeline verified)
+    public async Task<RunVerdict> VerifyAsync(DatabaseRun verified)
     {
         while (true)
         {
             await ExchangeAsync();
-            TimelineVerdict verdict = Registration.Decide(verified, isLossless: false, Now);
-            if (verdict.Action != TimelineAction.Wait)
+            RunVerdict verdict = Registration.Decide(verified, isLossless: false, Now);
+            if (verdict.Action != RunAction.Wait)
                 return verdict;
         }
     }
@@ -143,10 +142,11 @@ internal sealed class ZoneHost
     {
         if (await ConnectAsync() is not { } database)
             return false;
-        if (Registration.OnRead(database.ReadHosts(Now), state, Now) is not { } update)
+        HostReading reading = database.ReadHosts(Now) with { ExitedCounts = Folder.ReadExited(database.Position) };
+        if (Registration.OnRead(reading, state, Now) is not { } update)
             return true;
 
-        foreach (LostActivation loss in update.Losses)
+        foreach (SuspectedLoss loss in update.Losses)
         {
             if (await ConnectAsync() != database)
                 return false;
@@ -161,7 +161,9 @@ internal sealed class ZoneHost
         // The response of a committed update can be lost.
         if (await ConnectAsync() != database)
             return false;
+        Folder.Save(this, update.Own.Count);
         Registration.OnUpdated(update, Now);
+        _zones.World.Coverage.Count(CoverageEvent.ExitedHostConfirmed, update.Inactive.Count(record => record.State == HostState.Stopped));
         return true;
     }
 
@@ -188,11 +190,11 @@ internal sealed class ZoneHost
     {
         bool hasChanged = database.Primary != _primary;
         _unchangedReads = hasChanged ? 0 : _unchangedReads + 1;
-        _primaryServer = hasChanged ? database.ServerStart : _primaryServer;
+        _primaryServer = hasChanged ? database.Run.Start : _primaryServer;
         _primary = database.Primary;
 
         bool runsPeer = Peer is { IsStopped: false };
-        long timeoutUs = _primaryServer == database.ServerStart ? 3 * Second : _failoverTimeoutUs;
+        long timeoutUs = _primaryServer == database.Run.Start ? 3 * Second : _failoverTimeoutUs;
         bool isVacant = _primary.Host is null || _primary.Host == Name || _unchangedReads * Second >= timeoutUs;
         if (runsPeer ? _primary.Host == Name : isVacant)
             database.Primary = (Name, _primary.Heartbeat + 1);

@@ -22,7 +22,7 @@ internal sealed class ZonePeer
     private readonly Dictionary<object, Action<ServerFrame>> _callers = new(ReferenceEqualityComparer.Instance);
     private ReplicaMachine? _replica;
     private HostActivation? _activation;
-    private TimelineVerification? _timeline;
+    private RunVerification? _run;
 
     public ZonePeer(ZoneTopology zones, ZoneHost host, Prng random)
     {
@@ -56,9 +56,13 @@ internal sealed class ZonePeer
             return;
         }
 
-        (_activation, _timeline) = (activation, TimelineVerification.Of(loaded));
+        (_activation, _run) = (activation, RunVerification.Of(loaded));
         _replica = new ReplicaMachine(_zones.World.Scenario.Options with { Seed = _random.Next() }, loaded, _zones.NowUs);
-        Turn(replica => replica.Campaign());
+        Turn(replica =>
+        {
+            UseVerifiedRun(replica, loaded);
+            replica.Campaign();
+        });
         while (!IsStopped)
         {
             await _host.Process.DelayAsync(_zones.World.Scenario.Options.TickUs);
@@ -104,7 +108,9 @@ internal sealed class ZonePeer
             respond(response);
     }
 
-    private bool Accepts(ZoneDatabase database) => _timeline!.Accepts(database.ServerStart, _host.Registration.Latest);
+    private bool Accepts(ZoneDatabase database) => _run!.ServerStart == database.Run.Start;
+
+    private void UseVerifiedRun(ReplicaMachine replica, LoadedPeer loaded) => replica.RunVerified(loaded.Epoch, _host.Registration.GetCommandDelay(_host.Now));
 
     private async Task WriteAsync(PeerWrite write)
     {
@@ -115,7 +121,11 @@ internal sealed class ZonePeer
 
         bool isConfirmed = isStored && await _host.ConnectAsync() == database;
         if (isConfirmed)
-            _host.Committed[_activation!.Mark.StorageId] = _activation.Mark with { Epoch = write.Epoch, WriteSeq = write.WriteSeq };
+        {
+            _activation!.Mark = _activation.Mark with { Epoch = write.Epoch, WriteSeq = write.WriteSeq };
+            _host.Folder.Committed[_activation.Mark.StorageId] = _activation.Mark;
+        }
+
         Turn(replica => replica.WriteEnded(write.Epoch, isConfirmed ? WriteOutcome.Committed : WriteOutcome.Unknown));
     }
 
@@ -152,35 +162,37 @@ internal sealed class ZonePeer
 
         database!.Row.Epoch++;
         LoadedPeer loaded = database.Load();
-        _timeline = _timeline!.AfterReactivation(loaded);
+        _run = _run!.AfterReactivation(loaded);
         Turn(replica =>
         {
             replica.Reactivated(loaded);
-            if (_timeline.IsPending)
-                replica.AwaitTimelineVerification();
+            if (_run.IsPending)
+                replica.AwaitRunVerification();
+            else
+                UseVerifiedRun(replica, loaded);
             replica.Campaign();
         });
-        if (_timeline.IsPending && !await TryVerifyAsync(loaded))
+        if (_run.IsPending && !await TryVerifyAsync(loaded))
             return;
 
-        if (await _host.ConnectAsync() == database && database.Row.Epoch == loaded.Epoch && _timeline.Covers(database.Moment))
+        if (await _host.ConnectAsync() == database && database.Row.Epoch == loaded.Epoch && _run.Covers(database.Moment))
             database.Marker = database.Moment;
     }
 
     private async Task<bool> TryVerifyAsync(LoadedPeer loaded)
     {
-        TimelineVerdict verdict = await _host.VerifyAsync(_timeline!.Verified);
-        _zones.World.Trace.Add($"{_host.Name} has waited for the other hosts: {verdict.Action} {string.Join(' ', verdict.Unchecked)}");
-        if (verdict.Action == TimelineAction.Recover)
+        RunVerdict verdict = await _host.VerifyAsync(_run!.Verified);
+        _zones.World.Trace.Add($"{_host.Name} has waited for the other hosts: {verdict.Action} {string.Join(' ', verdict.Unconfirmed)}");
+        if (verdict.Action == RunAction.Recover)
         {
-            _zones.World.Coverage.Count(CoverageEvent.TimelineRejected);
+            _zones.World.Coverage.Count(CoverageEvent.DatabaseRunRejected);
             Stop();
             return false;
         }
 
-        _zones.World.Coverage.Count(CoverageEvent.TimelineVerified);
-        _timeline = TimelineVerification.After(verdict);
-        Turn(replica => replica.TimelineVerified(loaded.Epoch));
+        _zones.World.Coverage.Count(CoverageEvent.DatabaseRunVerified);
+        _run = _run.After(verdict);
+        Turn(replica => UseVerifiedRun(replica, loaded));
         return true;
     }
 }

@@ -19,27 +19,36 @@ internal sealed class ZonePeerActivator(ZoneTopology zones, ZoneHost host, Prng 
         if (await host.ConnectAsync() is not { } database)
             return null;
 
-        DatabaseTimeline recorded = DatabaseTimeline.Of(database.Marker);
-        PeerEvidence evidence = ReadEvidence(database);
+        DatabaseRun verified = database.VerifiedRun ?? DatabaseRun.Of(database.Marker);
+        PeerEvidence evidence = ReadEvidence(database) with { IsNewRun = database.Run.HasReplaced(verified) };
         database.Row.Epoch++;
         database.Row.ActivationMark = activationId;
         LoadedPeer loaded = database.Load();
         evidence = evidence with { LostActivations = database.ReadLosses() };
         await host.Process.DelayAsync(random.Skewed(10_000, 4_000_000));
-        if (evidence.AwaitsOtherHosts)
-            evidence = evidence with { HasUncheckedHost = (await host.VerifyAsync(recorded)).Action == TimelineAction.Recover };
+        if (StorageVerdictPolicy.AwaitsOtherHosts(evidence))
+        {
+            RunVerdict run = await host.VerifyAsync(verified);
+            if (run.Run != database.Run || database.ReadLosses() is not null)
+                return null;
+            evidence = evidence with { HasUnconfirmedHost = run.Action == RunAction.Recover };
+        }
 
         StorageVerdict verdict = StorageVerdictPolicy.Decide(evidence);
-        zones.World.Trace.Add($"{host.Name} has epoch {loaded.Epoch} on timeline {database.Moment.Timeline}: {verdict}");
-        if (verdict.Action == StorageAction.Recover)
+        zones.World.Trace.Add($"{host.Name} has epoch {loaded.Epoch} on {database.Run}: {verdict}");
+
+        // The operator of a quarantined server rebuilds the cluster, which has the same effect as a recovery.
+        if (verdict.Action is StorageAction.Recover or StorageAction.Quarantine)
         {
             if (await host.ConnectAsync() == database && database.Row.Epoch == loaded.Epoch)
                 Recover(database, loaded, evidence.LostActivations ?? default);
             return null;
         }
 
-        if (verdict.Action != StorageAction.Continue)
-            throw new InvariantViolationException("a failover needs no operator", $"the verdict of {host.Name} is {verdict}");
+        if (await host.ConnectAsync() != database)
+            return null;
+        if (database.Row.StorageId == loaded.StorageId)
+            database.VerifiedRun = database.Run;
         HostActivation activation = host.Registration.Add(loaded.Key, new StorageMark(loaded.StorageId, loaded.Epoch, loaded.WriteSeq), host.Now);
         await host.ExchangeAsync();
         if (await host.ConnectAsync() != database)
@@ -50,8 +59,8 @@ internal sealed class ZonePeerActivator(ZoneTopology zones, ZoneHost host, Prng 
 
     private PeerEvidence ReadEvidence(ZoneDatabase database)
     {
-        StorageMark stored = new(database.Row.StorageId, database.Row.Epoch, database.Row.WriteSeq);
-        StorageMark known = host.Committed.GetValueOrDefault(stored.StorageId);
+        StorageMark stored = database.Position;
+        StorageMark known = host.Folder.Committed.GetValueOrDefault(stored.StorageId);
         PeerEvidence evidence = new()
         {
             IsShared = true,
@@ -81,6 +90,7 @@ internal sealed class ZonePeerActivator(ZoneTopology zones, ZoneHost host, Prng 
             Chunks = { [(0, 0)] = snapshot },
         };
         database.Marker = database.Moment;
+        database.VerifiedRun = database.Run;
         zones.World.Coverage.Count(CoverageEvent.RecoveredFromDataLoss);
     }
 

@@ -1,3 +1,4 @@
+using Coordinator.Replica.Failover;
 using Coordinator.Simulation.Bugs;
 using Coordinator.Simulation.Cluster;
 using Coordinator.Simulation.Engine;
@@ -6,8 +7,8 @@ using Coordinator.Simulation.Instances;
 namespace Coordinator.Simulation.Zones;
 
 /// <summary>
-/// Checks safety rule 35 with generated failures of two zones that share a database. The callers continue throughout,
-/// and only their observations are checked.
+/// Checks safety rule 35 with generated failures and restores of a database that two zones share. The callers continue
+/// throughout, and only their observations are checked.
 /// </summary>
 internal sealed class ZoneSimulation
 {
@@ -20,8 +21,8 @@ internal sealed class ZoneSimulation
     /// <summary>Covers the longest TTL, a grace period of that length, and a second one after a late report.</summary>
     private const long MaxHealingUs = 900 * Second;
 
-    /// <summary>Covers a reconnection, the 2 s that the other hosts' checks can add, and a writer's pause.</summary>
-    private const long MaxSwitchoverDelayUs = 6 * Second;
+    /// <summary>Covers a reconnection, the default TTL for which commands wait, and a writer's pause.</summary>
+    private const long MaxSwitchoverDelayUs = 16 * Second;
 
     private readonly SimulatedWorld _world;
     private readonly ZoneTopology _zones;
@@ -29,18 +30,23 @@ internal sealed class ZoneSimulation
     private readonly bool _isApplication;
     private readonly long _longTtlUs;
     private readonly long _longGrantsFromUs;
+
+    /// <summary>The data directory of each zone, or null if every host starts with an empty one.</summary>
+    private readonly ZoneMarkerFolder[]? _folders;
     private int _hostCount;
 
     public ZoneSimulation(ulong seed, PlantedBug bug, EventQueue events, Trace trace)
     {
         _random = new Prng(seed);
         _world = SimulatedWorldBuilder.Build(InstanceSimulation.CreateScenario(seed, _random), bug, _random, events, trace);
-        ZoneDatabase database = new(_world.Databases[0].Find(_world.Peers[0].Key)!, timeline: 1);
+        DatabaseRun run = _random.Chance(0.2) ? new(System: 0, Timeline: 0, Start: 1) : new(System: 1, Timeline: 1, Start: 1);
+        ZoneDatabase database = new(_world.Databases[0].Find(_world.Peers[0].Key)!, run);
         database.Marker = database.Moment;
         _zones = new ZoneTopology(_world, database, isSynchronous: _random.Chance(0.25));
         _isApplication = _random.Chance(0.7);
         _longTtlUs = _random.Pick<long>([45 * Second, 120 * Second, 180 * Second]);
         _longGrantsFromUs = _random.Chance(0.7) ? 0 : _random.Below(100 * Second);
+        _folders = _random.Chance(0.5) ? [new(), new()] : null;
     }
 
     private enum Fault
@@ -50,6 +56,10 @@ internal sealed class ZoneSimulation
         HostIsCutOff,
         LinksReturn,
         DatabaseFailsOver,
+        DatabaseRestarts,
+        HotSnapshotIsTaken,
+        ColdSnapshotIsTaken,
+        SnapshotIsRestored,
         HostStarts,
         HostPauses,
         HostDies,
@@ -92,6 +102,7 @@ internal sealed class ZoneSimulation
             Fault.LinksReturn => _random.Pick([Fault.ZonesAreCut, Fault.ReplicationIsCut]),
             Fault.ReplicationIsCut => _random.Pick([Fault.HostIsCutOff, Fault.HostPauses]),
             Fault.DatabaseFailsOver => Fault.LinksReturn,
+            Fault.HotSnapshotIsTaken or Fault.ColdSnapshotIsTaken => Fault.SnapshotIsRestored,
             _ => Fault.DatabaseFailsOver,
         };
     }
@@ -125,6 +136,21 @@ internal sealed class ZoneSimulation
             case Fault.DatabaseFailsOver:
                 FailOver(_random.Below(15 * Second));
                 break;
+            case Fault.DatabaseRestarts:
+                InterruptDatabase(_random.Below(15 * Second), _zones.Restart);
+                break;
+            case Fault.HotSnapshotIsTaken:
+                _zones.TakeSnapshot();
+                break;
+            case Fault.ColdSnapshotIsTaken:
+                WithoutHosts(_zones.TakeSnapshot);
+                break;
+            case Fault.SnapshotIsRestored when _zones.HasSnapshot && _random.Chance(0.7):
+                WithoutHosts(RestoreSnapshot);
+                break;
+            case Fault.SnapshotIsRestored when _zones.HasSnapshot:
+                RestoreSnapshot();
+                break;
             case Fault.HostStarts when LiveHosts.Length < MaxHosts:
                 StartHost(_random.Below(2));
                 break;
@@ -142,17 +168,34 @@ internal sealed class ZoneSimulation
 
     private void StartHost(int zone)
     {
-        ZoneHost host = new(_zones, $"{(char)('a' + zone)}{++_hostCount}", zone, _isApplication, _random.Fork());
+        ZoneHost host = new(_zones, $"{(char)('a' + zone)}{++_hostCount}", zone, _isApplication, _folders?[zone] ?? new(), _random.Fork());
         _zones.Hosts.Add(host);
         new ZoneWorkload(_zones, host, _longTtlUs, _random.Fork()).Start(_longGrantsFromUs);
     }
 
-    private void FailOver(long outageUs)
+    /// <summary>Stops or kills all hosts, and starts two new ones after an action.</summary>
+    private void WithoutHosts(Action action)
+    {
+        bool areKilled = _random.Chance(0.25);
+        foreach (ZoneHost host in LiveHosts)
+            host.Process.Schedule(0, areKilled ? host.Process.Kill : host.Leave);
+
+        PassUntil(90 * Second, () => LiveHosts.Length == 0);
+        action();
+        StartHost(zone: 0);
+        StartHost(zone: 1);
+    }
+
+    private void RestoreSnapshot() => InterruptDatabase(_random.Below(5 * Second), _zones.RestoreSnapshot);
+
+    private void FailOver(long outageUs) => InterruptDatabase(outageUs, () => _zones.FailOver(keepsTimeline: _random.Chance(0.5)));
+
+    private void InterruptDatabase(long outageUs, Action start)
     {
         _zones.StopDatabase();
         Pass(outageUs);
-        _zones.Promote();
-        _world.Trace.Add($"the standby in zone {(char)('a' + _zones.DatabaseZone)} is promoted");
+        start();
+        _world.Trace.Add($"the database starts in zone {(char)('a' + _zones.DatabaseZone)}");
     }
 
     private void RestoreLinks()
@@ -161,9 +204,7 @@ internal sealed class ZoneSimulation
         _zones.Hosts.ForEach(host => host.IsCutOff = false);
     }
 
-    /// <summary>
-    /// Fails over without a loss while all hosts run. A recovery would move the revisions up to the clock.
-    /// </summary>
+    /// <summary>Fails over without a loss while all hosts run. A recovery would grant no lock for a minute.</summary>
     private void RequireCheapSwitchover()
     {
         const string Invariant = "a lossless failover needs no recovery";
@@ -171,7 +212,8 @@ internal sealed class ZoneSimulation
         FailOver(_random.Below(2 * Second));
         long promotedUs = _zones.NowUs;
         Require(PassUntil(MaxSwitchoverDelayUs, () => History.Writes[^1].RequestedUs > promotedUs), Invariant, "no write succeeded after the promotion");
-        Require(History.Writes[^1].Revision - History.Writes[0].Revision < 1_000, Invariant, "the revisions have jumped");
+        bool HasNewLock() => History.Grants.Any(grant => grant.Kind == GrantKind.Lock && grant.RequestedUs > promotedUs);
+        Require(PassUntil(35 * Second, HasNewLock), Invariant, "no lock was granted after the promotion");
     }
 
     private void Heal()
@@ -196,7 +238,7 @@ internal sealed class ZoneSimulation
             throw new InvariantViolationException(first.Invariant, first.Description);
 
         _world.Coverage.Count(CoverageEvent.FailoverLostCommits, History.Losses.Count);
-        _world.Coverage.Count(CoverageEvent.ExemptedForLongerTtl, report.Exempted[CallerHistoryExemption.LongerTtl.Name]);
+        _world.Coverage.Count(CoverageEvent.ExemptedForNoActiveHost, report.Exempted[CallerHistoryExemption.NoActiveHost.Name]);
         _world.Coverage.Count(CoverageEvent.ExemptedForUnknownHost, report.Exempted[CallerHistoryExemption.UnknownHost.Name]);
         _world.Coverage.Count(CoverageEvent.HistoryOperationChecked, History.Grants.Count + History.Writes.Count);
     }

@@ -1,13 +1,17 @@
+using Coordinator.Replica.Failover;
 using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Zones;
 
 /// <summary>Two zones, their hosts, and a database server whose standby is in the other zone.</summary>
-/// <remarks>Invariant: a standby is promoted only after the former server has stopped accepting writes.</remarks>
+/// <remarks>Invariant: a server starts only after the former one has stopped accepting writes.</remarks>
 internal sealed class ZoneTopology(SimulatedWorld world, ZoneDatabase database, bool isSynchronous)
 {
-    /// <summary>The standby and the time of its last commit, or null while it receives every commit.</summary>
-    private (ZoneDatabase Server, long SinceUs)? _lagging;
+    /// <summary>The standby's data, or null while it receives every commit.</summary>
+    private DiskCopy? _lagging;
+    private DiskCopy? _snapshot;
+    private long _lastTimeline = database.Run.Timeline;
+    private long _earliestStart;
     private bool _isStopped;
 
     public SimulatedWorld World => world;
@@ -21,6 +25,8 @@ internal sealed class ZoneTopology(SimulatedWorld world, ZoneDatabase database, 
     public bool AreZonesCut { get; private set; }
 
     public bool IsReplicationCut { get; private set; }
+
+    public bool HasSnapshot => _snapshot is not null;
 
     public long NowUs => world.Events.NowUs;
 
@@ -39,25 +45,55 @@ internal sealed class ZoneTopology(SimulatedWorld world, ZoneDatabase database, 
             return;
 
         if (areZonesCut || isReplicationCut)
-            _lagging ??= (database.CopyToStandby(), NowUs);
+            _lagging ??= CopyDisk();
         else
             _lagging = null;
     }
 
     public void StopDatabase() => _isStopped = true;
 
-    /// <summary>Promotes the standby. The new server gets a standby of its own, which starts with all data.</summary>
-    public void Promote()
-    {
-        if (!isSynchronous && _lagging is { } lagging)
-            History.Losses.Add(new LostInterval(lagging.SinceUs, NowUs));
+    public void TakeSnapshot() => _snapshot = CopyDisk();
 
-        database = _lagging?.Server ?? database.CopyToStandby();
+    /// <summary>Starts the stopped server again with all of its data.</summary>
+    public void Restart() => Start(database, keepsTimeline: true);
+
+    /// <summary>Starts the server on its last snapshot.</summary>
+    public void RestoreSnapshot()
+    {
+        RecordLoss(_snapshot!);
+        _lagging = null;
+        Start(_snapshot!.Data, keepsTimeline: true);
+    }
+
+    /// <summary>Starts the standby. The new server gets a standby of its own, which starts with all data.</summary>
+    /// <param name="keepsTimeline">Whether the standby is a replicated disk, which starts by crash recovery.</param>
+    public void FailOver(bool keepsTimeline)
+    {
+        if (!isSynchronous && _lagging is not null)
+            RecordLoss(_lagging);
+
+        ZoneDatabase standby = _lagging?.Data ?? database;
         DatabaseZone = 1 - DatabaseZone;
         _lagging = null;
+        Start(standby, keepsTimeline);
+    }
+
+    private DiskCopy CopyDisk() => new(database.CopyTo(database.Run), NowUs);
+
+    private void RecordLoss(DiskCopy copy) => History.Losses.Add(new LostInterval(copy.TakenUs, NowUs) { HadActiveHost = copy.Data.HasActiveHost });
+
+    private void Start(ZoneDatabase disk, bool keepsTimeline)
+    {
+        bool isTimelineHidden = disk.Run.Timeline == 0;
+        long timeline = keepsTimeline || isTimelineHidden ? disk.Run.Timeline : ++_lastTimeline;
+
+        // A standby has started before the server that it replaces.
+        database = disk.CopyTo(new DatabaseRun(disk.Run.System, timeline, Start: keepsTimeline ? NowUs : --_earliestStart));
         _isStopped = false;
         SetLinks(AreZonesCut, IsReplicationCut);
         foreach (ZoneHost host in Hosts)
             host.OnDatabaseReplaced();
     }
+
+    private sealed record DiskCopy(ZoneDatabase Data, long TakenUs);
 }

@@ -108,20 +108,26 @@ internal sealed class ZoneWorkload(ZoneTopology zones, ZoneHost host, long longT
         await session.ExecuteAsync(new Command { ReleaseLock = new() { Name = acquire.Name, Token = result.Token, Result = outcome } });
     }
 
-    /// <summary>Works under a grant. The history shows only the work that was done, also if the host dies.</summary>
+    /// <summary>
+    /// Works under a grant. Some holders die with their host. The others are separate programs, which continue for as
+    /// long as the grant is valid.
+    /// </summary>
     private async Task HoldAsync(ObservedGrant grant, Validity validity, Func<Task<ErrorCode?>> renew)
     {
         IList<ObservedGrant> grants = zones.History.Grants;
         int index = grants.Count;
         grants.Add(grant);
         long endUs = zones.NowUs + random.Below(grant.TtlUs);
+        bool outlivesHost = random.Chance(0.5);
         while (zones.NowUs < Math.Min(endUs, validity.UntilUs))
         {
-            grants[index] = grant with { EndedUs = zones.NowUs };
+            grants[index] = grant with { EndedUs = outlivesHost ? Math.Min(endUs, validity.UntilUs) : zones.NowUs };
             await host.Process.DelayAsync(Second / 2);
             if (zones.NowUs - validity.SentUs > validity.TtlUs / 4)
                 await RenewAsync(validity, renew);
         }
+
+        grants[index] = grant with { EndedUs = Math.Min(grants[index].EndedUs, zones.NowUs) };
     }
 
     private async Task RenewAsync(Validity validity, Func<Task<ErrorCode?>> renew)

@@ -204,7 +204,7 @@ internal sealed class BatchingPeerWriter : IAsyncDisposable
             return All(writes, WriteOutcome.Failed);
         }
 
-        // The failure makes the peers reactivate, and verify the new server's timeline (safety rule 35).
+        // The failure makes the peers reactivate, and verify the server's new run (safety rule 35).
         foreach (PendingWrite write in pending)
         {
             if (write.Failovers?.Accepts(_serverStart) == false)

@@ -11,7 +11,7 @@ namespace Coordinator.Peers.Storage;
 /// </summary>
 /// <remarks>
 /// Invariants: only a peer that has passed its startup check verifies anything. A marker gets a new timeline only after
-/// the other hosts have checked it (safety rule 35). The caller runs the asynchronous methods in sequence with its own
+/// the hosts have confirmed it (safety rule 35). The caller runs the asynchronous methods in sequence with its own
 /// marker writes.
 /// </remarks>
 [RunsOnDedicatedThreads]
@@ -46,13 +46,18 @@ internal sealed class RunningPeerVerifier(
     }
 
     /// <summary>Ends the verification after a rollback.</summary>
-    /// <returns>Whether the peer had been running, and the database has a new timeline.</returns>
+    /// <returns>
+    /// Whether the peer had been running, and the database has a new timeline or, if hosts share it, any new run.
+    /// </returns>
     public async Task<bool> EndAsync(CancellationToken cancellationToken)
     {
         if (_recorded is not { } recorded)
             return false;
 
         _recorded = null;
+        if (failovers is not null && await failovers.HasNewRunAsync(cancellationToken))
+            return true;
+
         DatabaseMoment? identity = await ReadIdentityAsync(cancellationToken);
         while (identity is null)
         {

@@ -109,6 +109,7 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
     {
         { Cause: StorageChange.Rollback } => evidence.Rollback!,
         { Cause: StorageChange.LostActivation } => "An instance has reported changes that the database lost in a failover or restore.",
+        { Cause: StorageChange.UnconfirmedRun } => "The database has failed over or restarted, and an instance has not confirmed its changes.",
         { Cause: StorageChange.Server } => "The database is on a different PostgreSQL server than before.",
         { Cause: StorageChange.Timeline } => "A standby was promoted, or a backup was restored.",
         { Action: StorageAction.Recover } => Copied,
@@ -137,14 +138,20 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         {
             return evidence with { Change = StorageChange.None };
         }
-        if (options.Hosts is { } hosts && evidence.AwaitsOtherHosts)
+        if (options.Hosts is { } hosts)
         {
-            TimelineVerdict timeline = await hosts.VerifyAsync(
-                DatabaseTimeline.Of(reading.Marker!.Findings.Identity), options.LosslessFailovers, log, cancellationToken);
-            if (await WasLossReportedAsync(loaded, known: null, cancellationToken))
-                return null;
-            if (timeline.Action == TimelineAction.Recover)
-                return evidence with { HasUncheckedHost = true };
+            // Storage that no activation of this version has recorded has only the identity in its marker.
+            DatabaseRun verified = await database.ReadVerifiedRunAsync(loaded.StorageId, cancellationToken)
+                ?? DatabaseRun.Of(reading.Marker!.Findings.Identity);
+            evidence = evidence with { IsNewRun = DatabaseRun.Of(loaded).HasReplaced(verified) };
+            if (StorageVerdictPolicy.AwaitsOtherHosts(evidence))
+            {
+                RunVerdict run = await hosts.VerifyAsync(verified, options.LosslessFailovers, log, cancellationToken);
+                if (run.Run.Start != loaded.DatabaseStart || await WasLossReportedAsync(loaded, known: null, cancellationToken))
+                    return null;
+                if (run.Action == RunAction.Recover)
+                    return evidence with { HasUnconfirmedHost = true };
+            }
         }
         // The other peers rely on this record. After a restart, the file also no longer knows the last activation.
         if (evidence is { Change: StorageChange.Timeline or StorageChange.Copy, IsUnverified: false, IsApplication: false })
@@ -172,8 +179,9 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         if (options.Hosts is not { } hosts)
             return null;
 
+        await database.WriteVerifiedRunAsync(loaded.StorageId, DatabaseRun.Of(loaded), cancellationToken);
         HostActivation activation = await hosts.CountAsync(loaded, cancellationToken);
-        return new FailoverGuard(hosts, activation, TimelineVerification.Of(loaded), options.LosslessFailovers, log);
+        return new FailoverGuard(hosts, activation, RunVerification.Of(loaded), options, log);
     }
 
     /// <summary>Replaces the storage of all intact peers, unless another server changes one of them first.</summary>
@@ -190,6 +198,8 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         }
         var (renewed, gracePeriod) = DataLossRecovery.Create(peers, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken), reported ?? default);
         await PeerActivator.PrepareAsync(renewed, database, options, cancellationToken);
+        foreach (NewPeer peer in options.Hosts is null ? [] : renewed)
+            await database.WriteVerifiedRunAsync(peer.StorageId, DatabaseRun.Of(loaded), cancellationToken);
         bool isRecovered = await database.RenewPeersAsync(loaded.Key, peers, renewed, cancellationToken);
         if (isRecovered)
             PeerHostLogMessages.StorageRenewed(log, why, gracePeriod, time.GetUtcNow());
@@ -197,6 +207,8 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         {
             Guid obsolete = isRecovered ? peers.First(old => old.Key == peer.Key).StorageId : peer.StorageId;
             await PeerActivator.ForgetAsync(peer.Key, obsolete, options, log, cancellationToken);
+            if (options.Hosts is not null)
+                await database.DeleteVerifiedRunAsync(obsolete, cancellationToken);
             if (isRecovered)
                 await _reader.Recoveries.RecordAsync(peer.Key, new StorageMark(peer.StorageId, peer.SnapshotIndex, 0), known: null, cancellationToken);
         }

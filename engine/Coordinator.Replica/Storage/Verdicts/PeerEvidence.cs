@@ -17,6 +17,9 @@ internal sealed record PeerEvidence
     /// <summary>How the database's identity has changed since the peer last verified it.</summary>
     public StorageChange Change { get; init; }
 
+    /// <summary>Whether the database server has another run than the one on which the peer last started.</summary>
+    public bool IsNewRun { get; init; }
+
     /// <summary>The description of a rollback that a marker or the process proves, if any.</summary>
     public string? Rollback { get; init; }
 
@@ -25,8 +28,8 @@ internal sealed record PeerEvidence
     /// </summary>
     public GracePeriod? LostActivations { get; init; }
 
-    /// <summary>Whether a host that could have taken the peer over has not checked the new timeline in time.</summary>
-    public bool HasUncheckedHost { get; init; }
+    /// <summary>Whether a host that could have taken the peer over has not confirmed the new run in time.</summary>
+    public bool HasUnconfirmedHost { get; init; }
 
     /// <summary>Whether a marker file or the process knows the peer's last activation.</summary>
     public bool HasCurrentMarker { get; init; }
@@ -36,11 +39,6 @@ internal sealed record PeerEvidence
 
     /// <summary>Whether at least half of the voters in a shared database are missing or unverified.</summary>
     public bool IsMajorityUnverified { get; init; }
-
-    /// <summary>
-    /// Whether the verdict depends on <see cref="HasUncheckedHost"/>. An application recovers anyway.
-    /// </summary>
-    public bool AwaitsOtherHosts => this is { Change: StorageChange.Timeline, IsApplication: false, IsTrusted: false, LostActivations: null };
 
     /// <summary>Whether the database has a new timeline or origin, and nothing shows that it lost no write.</summary>
     public bool IsUnverified => Change is StorageChange.Timeline or StorageChange.Copy && (Rollback is not null || !HasCurrentMarker);

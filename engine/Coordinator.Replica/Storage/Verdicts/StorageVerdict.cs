@@ -36,8 +36,11 @@ internal enum StorageChange
     /// <summary>A standby was promoted, or a backup was restored to a point in time.</summary>
     Timeline,
 
-    /// <summary>A host has reported that a new timeline lacks one of its activations.</summary>
+    /// <summary>A host has reported that the database lacks commits of one of its activations.</summary>
     LostActivation,
+
+    /// <summary>A host that was active on a former run of the database server has not confirmed the new one.</summary>
+    UnconfirmedRun,
 
     /// <summary>The same rows are on another server, as after <c>pg_upgrade</c>, or no server was recorded.</summary>
     Server,

@@ -23,7 +23,7 @@ internal static class StorageVerdictPolicy
 
         // The peer's own marker cannot show an activation on another host (safety rule 35).
         { LostActivations: not null } => new(StorageAction.Recover, StorageChange.LostActivation),
-        { HasUncheckedHost: true } => new(StorageAction.Recover, StorageChange.Timeline),
+        { HasUnconfirmedHost: true } => new(StorageAction.Recover, StorageChange.UnconfirmedRun),
 
         // An application does not rely on a current marker, because a file can lag by a second. An instance that fails
         // together with its database server would otherwise miss the loss of that second.
@@ -39,5 +39,18 @@ internal static class StorageVerdictPolicy
         // A peer with its own database never recovers alone, because its group might have grown since the copy.
         { IsShared: true, IsAlone: true } => new(StorageAction.Recover, StorageChange.Copy),
         _ => new(StorageAction.Quarantine, StorageChange.Copy),
+    };
+
+    /// <summary>
+    /// Returns whether the verdict depends on <see cref="PeerEvidence.HasUnconfirmedHost"/>. A peer that recovers or is
+    /// quarantined on its own evidence does not wait for other hosts.
+    /// </summary>
+    public static bool AwaitsOtherHosts(PeerEvidence evidence) => evidence switch
+    {
+        { IsTrusted: true } or { LostActivations: not null } => false,
+
+        // Among servers, the verdict on a new timeline depends on the other peers too.
+        { Change: StorageChange.Timeline } => !evidence.IsApplication,
+        _ => evidence.IsNewRun && Decide(evidence with { IsAlone = true }).Action == StorageAction.Continue,
     };
 }

@@ -153,7 +153,7 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
         {
             InstanceFailure? cause = await FindFailureAsync(running, database);
             if (awaitsInstances)
-                cause ??= new InstanceFailure(TimelineVerification.PendingDetail, InstanceFailureKind.Other);
+                cause ??= new InstanceFailure(CommandGate.ClosedDetail, InstanceFailureKind.Other);
             lifecycle.Apply((machine, _) => machine.OnDiagnosed(cause));
         }
     }
@@ -162,10 +162,10 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
     private bool AwaitsOtherInstances(RunningSiloHost running) => running.Host.Groups.Any(group =>
     {
         if (group.LeaderInProcess is { } leader)
-            return leader.Status.Detail == TimelineVerification.PendingDetail;
+            return leader.Status.Detail == CommandGate.ClosedDetail;
 
         // The status of another instance costs more, so it is read only to decide whether an outage has ended.
-        return lifecycle.Status.Problem is not null && group.GetStatus().Peers.Any(peer => peer.Detail == TimelineVerification.PendingDetail);
+        return lifecycle.Status.Problem is not null && group.GetStatus().Peers.Any(peer => peer.Detail == CommandGate.ClosedDetail);
     });
 
     private void LogFirstReadiness(RunningSiloHost running)

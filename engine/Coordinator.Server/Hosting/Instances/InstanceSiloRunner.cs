@@ -86,7 +86,7 @@ internal sealed class InstanceSiloRunner(
 
         // The watch also covers the shutdown, which would otherwise wait for a database that was just emptied.
         Task watching = WatchAsync();
-        HostRecordRenewer record = new(_memory.Hosts, new InstanceHostConnection(database), _log);
+        HostRecordRenewer record = new(_memory.Hosts, new InstanceHostConnection(database), Server.DurabilityMarker.Folder, _log);
         try
         {
             await Guard.RepairAsync(_tables, stopping);

@@ -34,6 +34,20 @@ internal sealed class ReplicatedDatabasePair(TestMachine first, TestMachine seco
         await QueryAsync(Primary, "SELECT pg_promote()");
     }
 
+    /// <summary>Kills the standby, and makes its disk that of the primary without a new timeline.</summary>
+    /// <param name="start">Starts a server on a machine's disk.</param>
+    public async Task StartStandbyDiskAsync(Action<TestMachine> start)
+    {
+        _isSwapped = !_isSwapped;
+        await Primary.Database!.KillAsync();
+        File.Delete($"{Primary.Disk}/postgres/standby.signal");
+        start(Primary);
+        await AwaitPrimaryAsync();
+    }
+
+    /// <summary>Removes the function that reveals the identity of the primary and of its future standbys.</summary>
+    public Task HideTimelineAsync() => QueryAsync(Primary, "ALTER FUNCTION pg_control_system RENAME TO hidden_control_system");
+
     /// <summary>Lets the primary commit without its lost standby.</summary>
     public async Task DropStandbyAsync()
     {
@@ -52,8 +66,9 @@ internal sealed class ReplicatedDatabasePair(TestMachine first, TestMachine seco
     public async Task AwaitReplicationAsync() =>
         await UntilAsync(Standby, $"pg_last_wal_receive_lsn() >= '{await QueryAsync(Primary, "SELECT pg_current_wal_flush_lsn()::text")}'");
 
-    /// <summary>Returns the UTC time of the last commit that the promoted primary received as a standby.</summary>
-    public async Task<DateTime> ReadLastReplayedCommitAsync() => (DateTime)(await QueryAsync(Primary, "SELECT pg_last_xact_replay_timestamp()"))!;
+    /// <summary>Returns the UTC time of the last commit that a server received as a standby.</summary>
+    public static async Task<DateTime> ReadLastReplayedCommitAsync(TestMachine machine) =>
+        (DateTime)(await QueryAsync(machine, "SELECT pg_last_xact_replay_timestamp()"))!;
 
     public Task AwaitStandbyAsync() => UntilAsync(Standby, "pg_is_in_recovery()");
 

@@ -18,12 +18,15 @@ internal sealed class GeneratedZoneScenario : IZoneScenario
     {
         // Consecutive seeds would otherwise start with similar numbers.
         _random = new Random(BitConverter.ToInt32(SHA256.HashData(BitConverter.GetBytes(seed))));
-        Plan = new ZonePlan(deployment, Pick("ba", "bac", "bca", "ba", "abc", "cab"), IsSynchronous: Chance(0.25), LongTtl, LongTtl);
+        Plan = new ZonePlan(deployment, Pick("ba", "bac", "bca", "ba", "abc", "cab"), IsSynchronous: Chance(0.25), LongTtl, LongTtl)
+        {
+            HidesTimeline = Chance(0.25),
+        };
 
         // Most failovers leave enough time for a takeover during a cut.
         double stoppedAt = Chance(0.25) ? Between(0, 12) : Between(12, 30);
         _faults.Add((stoppedAt, new ZoneFault(Pick(ZoneFaultKind.KillDatabase, ZoneFaultKind.PowerOffDatabase))));
-        _faults.Add((stoppedAt + Between(0, Pick(1, 12)), new ZoneFault(ZoneFaultKind.Promote)));
+        _faults.Add((stoppedAt + Between(0, Pick(1, 12)), new ZoneFault(Pick(ZoneFaultKind.Promote, ZoneFaultKind.StartCopy))));
         AddCuts(stoppedAt);
         foreach (char instance in "abc")
             AddInstanceFaults($"{instance}");

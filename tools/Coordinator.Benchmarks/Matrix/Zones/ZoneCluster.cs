@@ -14,6 +14,7 @@ internal sealed class ZoneCluster : IAsyncDisposable
     private readonly List<ZoneFault> _cuts = [];
     private readonly ReplicatedDatabasePair _databases;
     private readonly ZoneMatrixOptions _options;
+    private string _programs = "";
 
     public ZoneCluster(ZonePlan plan, ZoneRecorder recorder, ZoneMatrixOptions options)
     {
@@ -85,8 +86,12 @@ internal sealed class ZoneCluster : IAsyncDisposable
             case ZoneFaultKind.Promote:
                 await _databases.PromoteAsync();
                 PublishDatabaseName();
-                DateTime replicatedAt = await _databases.ReadLastReplayedCommitAsync();
-                Recorder.LastReplicatedCommit = Recorder.Now - (DateTime.UtcNow - replicatedAt).TotalSeconds;
+                RecordLastReplicatedCommit(await ReplicatedDatabasePair.ReadLastReplayedCommitAsync(_databases.Primary));
+                break;
+            case ZoneFaultKind.StartCopy:
+                RecordLastReplicatedCommit(await ReplicatedDatabasePair.ReadLastReplayedCommitAsync(_databases.Standby));
+                await _databases.StartStandbyDiskAsync(machine => StartDatabase(machine, primary: null));
+                PublishDatabaseName();
                 break;
         }
         Recorder.Record(fault, from);
@@ -127,22 +132,28 @@ internal sealed class ZoneCluster : IAsyncDisposable
 
     private async Task StartDatabasesAsync()
     {
-        string programs = (await InstalledPostgresFinder.OfThisMachine(null).FindAsync(null, CancellationToken.None)).Folder;
-        Start(_databases.Primary, primary: null);
+        _programs = (await InstalledPostgresFinder.OfThisMachine(null).FindAsync(null, CancellationToken.None)).Folder;
+        StartDatabase(_databases.Primary, primary: null);
         await _databases.AwaitPrimaryAsync();
+        if (Plan.HidesTimeline)
+            await _databases.HideTimelineAsync();
+
         // By default, a standby that is reconnecting delays its promotion by up to 5 s.
         await _databases.SetAsync("wal_retrieve_retry_interval", "100ms");
-        Start(_databases.Standby, _databases.Primary);
+        StartDatabase(_databases.Standby, _databases.Primary);
         await (Plan.IsSynchronous ? _databases.SynchronizeAsync() : _databases.AwaitStreamingAsync());
         PublishDatabaseName();
-
-        void Start(TestMachine machine, TestMachine? primary)
-        {
-            machine.Database = new SupervisedProcess(
-                machine, () => TestMachinePostgresServer.Command(machine, programs, primary), line => Recorder.Log($"{machine.Letter}-postgres", line));
-            machine.Database.EnsureRunning();
-        }
     }
+
+    private void StartDatabase(TestMachine machine, TestMachine? primary)
+    {
+        machine.Database = new SupervisedProcess(
+            machine, () => TestMachinePostgresServer.Command(machine, _programs, primary), line => Recorder.Log($"{machine.Letter}-postgres", line));
+        machine.Database.EnsureRunning();
+    }
+
+    private void RecordLastReplicatedCommit(DateTime committedAt) =>
+        Recorder.LastReplicatedCommit = Recorder.Now - (DateTime.UtcNow - committedAt).TotalSeconds;
 
     private void AddInstance(TestMachine machine)
     {

@@ -18,6 +18,9 @@ internal enum ZoneFaultKind
     /// <summary>The machine of the primary database loses power, which leaves its connections open.</summary>
     PowerOffDatabase,
     Promote,
+
+    /// <summary>The standby starts by crash recovery and keeps its timeline, as a replicated disk does.</summary>
+    StartCopy,
 }
 
 /// <summary>One change to the machines of a <see cref="ZoneCluster"/>.</summary>
@@ -26,6 +29,8 @@ internal enum ZoneFaultKind
 internal sealed record ZoneFault(ZoneFaultKind Kind, string Machines = "", string Others = "")
 {
     public bool StopsDatabase => Kind is ZoneFaultKind.KillDatabase or ZoneFaultKind.PowerOffDatabase;
+
+    public bool StartsDatabase => Kind is ZoneFaultKind.Promote or ZoneFaultKind.StartCopy;
 
     public bool Separates(char one, char other) => (Machines.Contains(one) && Others.Contains(other)) || (Machines.Contains(other) && Others.Contains(one));
 

@@ -24,7 +24,7 @@ internal sealed class ZoneHistoryBuilder(ZonePlan plan, ZoneRecorder recorder)
             _history.Writes.Add(new ObservedWrite($"{write.Caller}", write.Number, Us(write.From), Us(write.To)));
 
         // A synchronous standby has every confirmed commit, so no exception can apply.
-        AppliedZoneFault? promotion = recorder.Faults.FirstOrDefault(applied => applied.Fault.Kind == ZoneFaultKind.Promote);
+        AppliedZoneFault? promotion = recorder.Faults.FirstOrDefault(applied => applied.Fault.StartsDatabase);
         if (plan.IsSynchronous || promotion is null || recorder.LastReplicatedCommit is not { } replicatedAt)
             return _history;
 

@@ -13,6 +13,7 @@ internal sealed record ZoneMatrixOptions(string[] Deployments, string Scenario)
         Scenarios:
           generated            Seeded cuts, pauses, kills and starts around a failover to a synchronous or asynchronous standby
           outage               An instance takes over and grants during a cut, and the failover then loses those grants
+          disk-outage          The same, but the standby starts by crash recovery and keeps its timeline
           lossless             A failover to a synchronous standby while all instances run
 
         Options:
@@ -48,7 +49,7 @@ internal sealed record ZoneMatrixOptions(string[] Deployments, string Scenario)
     /// <exception cref="FormatException">An argument is invalid.</exception>
     public static ZoneMatrixOptions Parse(string[] args)
     {
-        if (args is not [string deployments, "generated" or "outage" or "lossless", .. string[] rest])
+        if (args is not [string deployments, "generated" or "outage" or "disk-outage" or "lossless", .. string[] rest])
             throw new FormatException("Name the deployments and one of the scenarios.");
 
         ZoneMatrixOptions options = new(deployments == "all" ? [.. DeploymentsByName.Keys] : deployments.Split(','), args[1]);
@@ -72,7 +73,8 @@ internal sealed record ZoneMatrixOptions(string[] Deployments, string Scenario)
 
     public IZoneScenario CreateScenario(string deployment, int seed) => Scenario switch
     {
-        "outage" => new ZoneOutageScenario(DeploymentsByName[deployment]),
+        "outage" => new ZoneOutageScenario(DeploymentsByName[deployment], ZoneFaultKind.Promote),
+        "disk-outage" => new ZoneOutageScenario(DeploymentsByName[deployment], ZoneFaultKind.StartCopy),
         "lossless" => new LosslessFailoverScenario(DeploymentsByName[deployment]),
         _ => new GeneratedZoneScenario(DeploymentsByName[deployment], seed),
     };

@@ -52,7 +52,8 @@ internal static class ZoneMatrixRunner
                 (IsExpectedExit(scenario.Plan.Deployment, code) ? result.Notes : result.Failures).Add($"{process} exited with code {code}.");
         }
 
-        result.Notes.Insert(0, $"{(scenario.Plan.IsSynchronous ? "Synchronous" : "Asynchronous")} standby. {string.Join(", ", recorder.Faults)}");
+        string timeline = scenario.Plan.HidesTimeline ? ", hidden timeline" : "";
+        result.Notes.Insert(0, $"{(scenario.Plan.IsSynchronous ? "Synchronous" : "Asynchronous")} standby{timeline}. {string.Join(", ", recorder.Faults)}");
         Check(scenario, recorder, result);
         return result;
     }

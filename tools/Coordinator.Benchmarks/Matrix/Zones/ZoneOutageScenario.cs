@@ -4,7 +4,8 @@ namespace Coordinator.Benchmarks.Matrix.Zones;
 /// The link between the zones fails. The instance in zone A takes over and grants, and then its database stops. The
 /// former primary instance in zone B finds all of its own writes on the promoted standby, but none of those grants.
 /// </summary>
-internal sealed class ZoneOutageScenario(ZoneDeployment deployment) : IZoneScenario
+/// <param name="failover">The way in which the standby becomes the primary database.</param>
+internal sealed class ZoneOutageScenario(ZoneDeployment deployment, ZoneFaultKind failover) : IZoneScenario
 {
     private static readonly ZoneFault InstanceCut = new(ZoneFaultKind.Cut, "ad", "b"), StandbyCut = new(ZoneFaultKind.Cut, "ad", "e");
 
@@ -25,7 +26,7 @@ internal sealed class ZoneOutageScenario(ZoneDeployment deployment) : IZoneScena
         await cluster.AwaitGrantsAsync("a", cutAt);
 
         await cluster.ApplyAsync(new ZoneFault(ZoneFaultKind.KillDatabase));
-        double promotedAt = await cluster.ApplyAsync(new ZoneFault(ZoneFaultKind.Promote));
+        double promotedAt = await cluster.ApplyAsync(new ZoneFault(failover));
         await Task.WhenAll(Task.Delay(RemainingCut), cluster.AwaitWritesAsync("b", promotedAt), AwaitRivalAsync(cluster, cutAt, promotedAt));
         result.Notes.Add($"Writes in zone B resumed {cluster.Recorder.SecondsUntil(CallerOperation.Write, promotedAt):F1} s after the promotion.");
 

@@ -7,5 +7,8 @@ namespace Coordinator.Benchmarks.Matrix.Zones;
 /// <param name="Instances">The machines that start before the first fault, in that order.</param>
 internal sealed record ZonePlan(ZoneDeployment Deployment, string Instances, bool IsSynchronous, TimeSpan LeaseTtl, TimeSpan JobTtl)
 {
+    /// <summary>Whether the servers reveal neither their timeline nor their identifier, like Amazon Aurora.</summary>
+    public bool HidesTimeline { get; init; }
+
     public bool IsInApplication => Deployment is ZoneDeployment.Direct or ZoneDeployment.ThroughDatabase;
 }

@@ -1,3 +1,4 @@
+using Coordinator.Grains;
 using Coordinator.Replica.Failover;
 using Coordinator.Replica.State;
 using Coordinator.Replica.Storage;
@@ -6,23 +7,32 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Keeps one running peer from using a new timeline that the other hosts have not checked (safety rule 35). This type
-/// is thread-safe.
+/// Keeps one running peer from using a new run of its database that the hosts have not confirmed (safety rule 35). This
+/// type is thread-safe.
 /// </summary>
 [RunsOnDedicatedThreads]
-internal sealed class FailoverGuard(HostRegistry hosts, HostActivation activation, TimelineVerification initial, bool isLossless, ILogger log)
+internal sealed class FailoverGuard(HostRegistry hosts, HostActivation activation, RunVerification initial, WitnessOptions options, ILogger log)
 {
     private readonly Lock _gate = new();
-    private volatile TimelineVerification _state = initial;
+    private volatile RunVerification _state = initial;
 
-    /// <inheritdoc cref="TimelineVerification.Accepts" path="/summary"/>
-    public bool Accepts(long serverStart) => _state.Accepts(serverStart, hosts.Latest);
+    /// <summary>
+    /// The time for which commands still wait after the verification. A development database has no standby, but can
+    /// restart with every debugging session.
+    /// </summary>
+    public TimeSpan CommandDelay => options.LosslessFailovers || options.AcceptsReset ? TimeSpan.Zero : hosts.CommandDelay;
 
-    /// <inheritdoc cref="TimelineVerification.Covers"/>
+    /// <summary>Returns whether the peer can write or confirm its epoch on a server without reactivating.</summary>
+    public bool Accepts(long serverStart) => serverStart == _state.ServerStart && !hosts.HasLeft(serverStart);
+
+    /// <inheritdoc cref="RunVerification.Covers"/>
     public bool Covers(DatabaseMoment moment) => _state.Covers(moment);
 
     /// <inheritdoc cref="HostRegistration.OnServing" path="/summary"/>
     public void OnServing(GracePeriod holds) => hosts.OnServing(activation, holds);
+
+    /// <inheritdoc cref="HostRegistry.OnCommitted" path="/summary"/>
+    public void OnCommitted(PeerWrite write) => hosts.OnCommitted(activation, write);
 
     /// <returns>Whether the peer must grant nothing until <see cref="VerifyAsync"/> has succeeded.</returns>
     public bool OnReactivated(LoadedPeer loaded)
@@ -34,16 +44,19 @@ internal sealed class FailoverGuard(HostRegistry hosts, HostActivation activatio
         }
     }
 
-    /// <summary>Waits for the verdict on the database's current timeline.</summary>
+    /// <summary>Returns whether the database has an unverified run, after this host has reported its losses.</summary>
+    public async Task<bool> HasNewRunAsync(CancellationToken cancellationToken) => (await hosts.ConfirmAsync(cancellationToken)).HasReplaced(_state.Verified);
+
+    /// <summary>Waits for the verdict on the database's current run.</summary>
     /// <returns>Whether the peer can continue. Otherwise, its group must recover.</returns>
     public async Task<bool> VerifyAsync(CancellationToken cancellationToken)
     {
-        TimelineVerdict verdict = await hosts.VerifyAsync(_state.Verified, isLossless, log, cancellationToken);
-        if (verdict.Action != TimelineAction.Continue)
+        RunVerdict verdict = await hosts.VerifyAsync(_state.Verified, options.LosslessFailovers, log, cancellationToken);
+        if (verdict.Action != RunAction.Continue)
             return false;
 
         lock (_gate)
-            _state = TimelineVerification.After(verdict);
+            _state = _state.After(verdict);
         return true;
     }
 }

@@ -22,15 +22,17 @@ internal sealed class HostRecordRenewer
 
     private readonly HostRegistry _registry;
     private readonly IHostConnection _database;
+    private readonly string? _folder;
     private readonly ILogger _log;
     private readonly ManualResetEventSlim _due = new(initialState: false, spinCount: 0);
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isStopping;
     private volatile bool _isLeaving;
 
-    public HostRecordRenewer(HostRegistry registry, IHostConnection database, ILogger log)
+    /// <param name="folder">The directory of the durability marker files, or null if there are none.</param>
+    public HostRecordRenewer(HostRegistry registry, IHostConnection database, string? folder, ILogger log)
     {
-        (_registry, _database, _log) = (registry, database, log);
+        (_registry, _database, _folder, _log) = (registry, database, folder, log);
         new Thread(Run) { IsBackground = true, Name = "Coordinator host record" }.UnsafeStart();
     }
 
@@ -46,12 +48,24 @@ internal sealed class HostRecordRenewer
 
     private void Run()
     {
+        using (HostCountFiles? files = _folder is null ? null : new HostCountFiles(_folder, _registry.Id, _log))
+        {
+            RenewUntilStopped(files);
+            if (_isLeaving)
+                _registry.TryExchange(_database, files, HostState.Stopped, _log);
+        }
+
+        _ended.SetResult();
+    }
+
+    private void RenewUntilStopped(HostCountFiles? files)
+    {
         DatabaseRoute route = _database.Route;
         _registry.Due += _due.Set;
         route.ServerChanged += _due.Set;
         while (!_isStopping)
         {
-            bool isRenewed = _registry.TryExchange(_database, HostState.Active, _log);
+            bool isRenewed = _registry.TryExchange(_database, files, HostState.Active, _log);
             TimeSpan interval = route.IsPooled ? PooledInterval : HostRegistration.RenewalInterval;
             _due.Wait(isRenewed ? interval : RetryDelay);
             _due.Reset();
@@ -59,8 +73,5 @@ internal sealed class HostRecordRenewer
 
         route.ServerChanged -= _due.Set;
         _registry.Due -= _due.Set;
-        if (_isLeaving)
-            _registry.TryExchange(_database, HostState.Stopped, _log);
-        _ended.SetResult();
     }
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using Coordinator.Grains.Storage;
 using Coordinator.Replica.Failover;
@@ -17,45 +16,49 @@ internal static class HostRecordTable
 
     private const string IsRecord = "service = 'coordinator.host' AND grain_type = '' AND key0 = 0 AND key1 = 0";
 
+    /// <summary>Precedes the last two numbers of a record. Version 0.5.0 keeps them as a part of the name.</summary>
+    private const string RunLabel = " run=";
+
     /// <param name="previous">The previous reading, whose timeline still applies if the server is the same.</param>
     /// <exception cref="DatabaseRefusedException">The server is read-only, so its records can be outdated.</exception>
     public static async Task<HostReading> ReadAsync(NpgsqlConnection connection, HostReading? previous)
     {
         HostReading reading = await ReadRecordsAsync(connection);
-        if (reading.ServerStart == previous?.ServerStart)
-            return reading with { Timeline = previous.Timeline };
+        if (reading.Run.Start == previous?.Run.Start)
+            return reading with { Run = previous.Run };
 
-        DatabaseTimeline timeline = DatabaseTimeline.Of(await WalPositionReader.ReadMomentAsync(connection));
+        DatabaseRun run = DatabaseRun.Of(await WalPositionReader.ReadMomentAsync(connection), reading.Run.Start);
 
         // A pooler can run each statement on another server.
-        if (await PostgresSessionConfigurator.ReadServerStartAsync(connection) != reading.ServerStart)
+        if (await PostgresSessionConfigurator.ReadServerStartAsync(connection) != run.Start)
             throw ServerChanged();
 
-        return reading with { Timeline = timeline };
+        return reading with { Run = run };
     }
 
     /// <summary>Writes the records of an update in one statement.</summary>
     /// <exception cref="NpgsqlException">The write failed, or the connection has reached another server.</exception>
-    public static async Task<bool> WriteAsync(NpgsqlConnection connection, HostUpdate update, long serverStart)
+    public static async Task<bool> WriteAsync(NpgsqlConnection connection, HostUpdate update)
     {
-        // A record that its host has renewed since the reading has another version, and stays unchanged.
+        // A record that its host has renewed since the reading has another version, and stays unchanged. An abandoned
+        // write that commits late must not lower the host's count, which would look like a loss.
         await using NpgsqlBatch write = connection.CreateWrite(
             $"""
             WITH own AS (SELECT WHERE {PostgresSessionConfigurator.ServerStart} = $1),
             by_place AS (
                 UPDATE {Table} SET version = $3, payload = convert_to($4, 'UTF8') FROM own
-                WHERE ctid = (SELECT place FROM ({LatestRowLookup.One(Table, IsRecord, "key_text", "$2")}) AS latest) RETURNING true),
+                WHERE ctid = (SELECT place FROM ({LatestRowLookup.One(Table, IsRecord, "key_text", "$2")}) AS latest) AND version < $3 RETURNING true),
             by_key AS (
-                INSERT INTO {Table} (service, grain_type, key0, key1, key_text, version, payload)
+                INSERT INTO {Table} AS stored (service, grain_type, key0, key1, key_text, version, payload)
                 SELECT 'coordinator.host', '', 0, 0, $2, $3, convert_to($4, 'UTF8') FROM own WHERE NOT EXISTS (TABLE by_place)
                 ON CONFLICT (service, grain_type, key0, key1, key_text) DO UPDATE SET version = excluded.version, payload = excluded.payload
-                RETURNING true),
+                WHERE stored.version < excluded.version RETURNING true),
             written AS (TABLE by_place UNION ALL TABLE by_key),
             others AS (
                 SELECT stored.ctid AS location, changed.payload
                 FROM {Table} stored JOIN unnest($5, $6, $7) AS changed (key_text, version, payload) USING (key_text, version)
                 WHERE {IsRecord} AND cardinality($5) > 0 AND EXISTS (TABLE written) FOR UPDATE OF stored SKIP LOCKED),
-            overdue AS (
+            inactive AS (
                 UPDATE {Table} stored SET payload = convert_to(others.payload, 'UTF8')
                 FROM others WHERE stored.ctid = others.location AND others.payload <> ''),
             obsolete AS (DELETE FROM {Table} stored USING others WHERE stored.ctid = others.location AND others.payload = '')
@@ -64,9 +67,9 @@ internal static class HostRecordTable
         (HostRecord Record, string Payload)[] others =
         [
             .. update.Obsolete.Select(record => (Record: record, Payload: ""))
-                .Concat(update.Overdue.Select(record => (Record: record, Payload: Format(record)))).DistinctBy(change => change.Record.Id),
+                .Concat(update.Inactive.Select(record => (Record: record, Payload: Format(record)))).DistinctBy(change => change.Record.Id),
         ];
-        write.Add(serverStart).Add(update.Own.Id.ToString()).Add((int)update.Own.Version).Add(Format(update.Own))
+        write.Add(update.Own.Run.Start).Add(update.Own.Id.ToString()).Add((int)update.Own.Version).Add(Format(update.Own))
             .Add(Array.ConvertAll(others, change => change.Record.Id.ToString()))
             .Add(Array.ConvertAll(others, change => (int)change.Record.Version))
             .Add(Array.ConvertAll(others, change => change.Payload));
@@ -87,7 +90,7 @@ internal static class HostRecordTable
             throw new DatabaseRefusedException("The database is read-only.");
 
         List<HostRecord> records = [];
-        HostReading reading = new(Timeline: default, row.GetInt64(1), TimeSpan.FromMilliseconds(row.GetInt64(2)), records);
+        HostReading reading = new(new DatabaseRun(System: 0, Timeline: 0, row.GetInt64(1)), TimeSpan.FromMilliseconds(row.GetInt64(2)), records);
         do
         {
             if (!row.IsDBNull(5) && Parse(row.GetString(3), row.GetInt32(4), row.GetFieldValue<byte[]>(5)) is { } record)
@@ -100,26 +103,29 @@ internal static class HostRecordTable
 
     private static NpgsqlException ServerChanged() => new("The database has moved to another server.");
 
-    private static string Format(HostRecord record) => string.Create(
-        CultureInfo.InvariantCulture,
-        $"{(int)record.State} {record.Timeline.System} {record.Timeline.Number} {(long)record.RenewedAt.TotalMilliseconds} {record.Count} {record.Name}");
+    private static string Format(HostRecord record)
+    {
+        long[] leading = [(int)record.State, record.Run.System, record.Run.Timeline, (long)record.RenewedAt.TotalMilliseconds, record.Count];
+        long[] trailing = [record.Run.Start, (long)record.FormerSessionsEnd.TotalMilliseconds];
+        return $"{StoredNumbers.Format(leading)} {record.Name}{RunLabel}{StoredNumbers.Format(trailing)}";
+    }
 
-    /// <returns>The record, or null if the row is not one. Its host replaces such a row at the next renewal.</returns>
+    /// <returns>The record, or null if the row is not one. Its host replaces it at the next renewal.</returns>
     private static HostRecord? Parse(string key, int version, byte[] payload)
     {
-        const int NumberCount = 5;
-        string[] fields = Encoding.UTF8.GetString(payload).Split(' ', NumberCount + 1);
-        if (fields.Length <= NumberCount || !Guid.TryParse(key, out Guid id))
+        const int LeadingCount = 5;
+        string[] parts = Encoding.UTF8.GetString(payload).Split(RunLabel);
+        string[] fields = parts[0].Split(' ', LeadingCount + 1);
+        long[]? leading = StoredNumbers.Parse(fields[..^1]);
+        long[]? trailing = parts.Length > 1 ? StoredNumbers.Parse(parts[^1].Split(' ')) : [0, 0];
+        if (leading is not [var state, var system, var timeline, var renewedAt, var count] || trailing is not [var start, var sessionsEnd])
+            return null;
+        if (!Guid.TryParse(key, out Guid id))
             return null;
 
-        long[] numbers = new long[NumberCount];
-        for (int i = 0; i < NumberCount; i++)
+        return new HostRecord(id, fields[^1], (HostState)state, new DatabaseRun(system, timeline, start), version, TimeSpan.FromMilliseconds(renewedAt), count)
         {
-            if (!long.TryParse(fields[i], CultureInfo.InvariantCulture, out numbers[i]))
-                return null;
-        }
-
-        return new HostRecord(
-            id, fields[^1], (HostState)numbers[0], new DatabaseTimeline(numbers[1], numbers[2]), version, TimeSpan.FromMilliseconds(numbers[3]), numbers[4]);
+            FormerSessionsEnd = TimeSpan.FromMilliseconds(sessionsEnd),
+        };
     }
 }

@@ -32,14 +32,25 @@ internal sealed class HostRegistry
 
     /// <summary>The number of requests that preceded the start of the latest exchange.</summary>
     private int _startedRequests;
-    private (DatabaseTimeline Timeline, TimelineAction Action) _logged;
+    private (DatabaseRun Run, RunAction Action) _logged;
+    private long _formerServerStart;
     private volatile HostReading? _latest;
     private volatile string? _failure;
 
     /// <summary>Occurs when a caller needs an exchange. A handler must not block.</summary>
     public event Action? Due;
 
-    public HostReading? Latest => _latest;
+    public Guid Id => _registration.Id;
+
+    /// <inheritdoc cref="HostRegistration.GetCommandDelay"/>
+    public TimeSpan CommandDelay
+    {
+        get
+        {
+            lock (_gate)
+                return _registration.GetCommandDelay(Now);
+        }
+    }
 
     private static TimeSpan Now => Stopwatch.GetElapsedTime(0);
 
@@ -67,21 +78,38 @@ internal sealed class HostRegistry
             Due?.Invoke();
     }
 
-    /// <summary>Waits until the other hosts have checked the database's current timeline, or are overdue.</summary>
+    /// <summary>Records the position that the database must have on every later run.</summary>
+    public void OnCommitted(HostActivation activation, PeerWrite write)
+    {
+        lock (_gate)
+            activation.Mark = activation.Mark with { Epoch = write.Epoch, WriteSeq = write.WriteSeq };
+    }
+
+    /// <summary>Returns whether this host must not use a server, because it is confirming a later run.</summary>
+    public bool HasLeft(long serverStart) => serverStart == Volatile.Read(ref _formerServerStart);
+
+    /// <summary>Waits until this host has confirmed the database's current run, and returns that run.</summary>
+    public async Task<DatabaseRun> ConfirmAsync(CancellationToken cancellationToken)
+    {
+        await RequestExchange().InCallerContext().WaitAsync(cancellationToken);
+        return _latest!.Run;
+    }
+
+    /// <summary>Waits until the other hosts have confirmed the database's current run, or are overdue.</summary>
     /// <inheritdoc cref="HostRegistration.Decide" path="/param"/>
-    public async Task<TimelineVerdict> VerifyAsync(DatabaseTimeline verified, bool isLossless, ILogger log, CancellationToken cancellationToken)
+    public async Task<RunVerdict> VerifyAsync(DatabaseRun verified, bool isLossless, ILogger log, CancellationToken cancellationToken)
     {
         TimeSpan startedAt = Now;
         while (true)
         {
-            await RequestExchange().InCallerContext().WaitAsync(cancellationToken);
-            TimelineVerdict verdict;
+            await ConfirmAsync(cancellationToken);
+            RunVerdict verdict;
             lock (_gate)
                 verdict = _registration.Decide(verified, isLossless, Now);
 
-            if (verdict.Action == TimelineAction.Recover || (verdict.Action == TimelineAction.Wait && Now - startedAt >= LongWait))
+            if (verdict.Action == RunAction.Recover || (verdict.Action == RunAction.Wait && Now - startedAt >= LongWait))
                 LogOnce(verdict, log);
-            if (verdict.Action != TimelineAction.Wait)
+            if (verdict.Action != RunAction.Wait)
                 return verdict;
 
             await SingleThreadTaskCombinators.Delay(PollInterval, SingleThreadTimeProvider.Instance, cancellationToken);
@@ -90,7 +118,7 @@ internal sealed class HostRegistry
 
     /// <summary>Reads the records, and writes this host's record if it is due. Blocks the calling thread.</summary>
     /// <returns>Whether the exchange succeeded.</returns>
-    public bool TryExchange(IHostConnection database, HostState state, ILogger log)
+    public bool TryExchange(IHostConnection database, HostCountFiles? files, HostState state, ILogger log)
     {
         lock (_exchange)
         {
@@ -99,7 +127,7 @@ internal sealed class HostRegistry
 
             try
             {
-                Exchange(database, state, log);
+                Exchange(database, files, state, log);
             }
             // An unhandled exception would end the process. The peers and the health check report an outage.
             catch (Exception e)
@@ -140,40 +168,54 @@ internal sealed class HostRegistry
         }
     }
 
-    private void Exchange(IHostConnection database, HostState state, ILogger log)
+    private void Exchange(IHostConnection database, HostCountFiles? files, HostState state, ILogger log)
     {
-        HostReading reading = database.Run(connection => HostRecordTable.ReadAsync(connection, _latest));
-        _latest = reading;
+        DatabasePositions ReadPositions() => database.Run(connection => DatabasePositions.ReadAsync(connection, group: null));
+
+        HostReading reading = Read(database);
+        if (files is not null)
+            reading = reading with { ExitedCounts = files.ReadExited(reading, ReadPositions) };
+
         HostUpdate? update;
         lock (_gate)
             update = _registration.OnRead(reading, state, Now);
         if (update is null)
             return;
 
-        foreach (LostActivation loss in update.Losses)
+        foreach (SuspectedLoss loss in update.Losses)
         {
             if (database.Run(connection => LostActivationStore.ReportAsync(connection, loss)))
                 HostRegistryLogMessages.ActivationLost(log, loss.Key.Group);
         }
 
-        database.Run(connection => HostRecordTable.WriteAsync(connection, update, reading.ServerStart));
+        database.Run(connection => HostRecordTable.WriteAsync(connection, update));
+        files?.Save(update.Own, reading);
         lock (_gate)
             _registration.OnUpdated(update, Now);
     }
 
+    private HostReading Read(IHostConnection database)
+    {
+        HostReading reading = database.Run(connection => HostRecordTable.ReadAsync(connection, _latest));
+        if (_latest is { } former && former.Run.Start != reading.Run.Start)
+            Volatile.Write(ref _formerServerStart, former.Run.Start);
+
+        return _latest = reading;
+    }
+
     /// <summary>Logs a verdict once for all groups.</summary>
-    private void LogOnce(TimelineVerdict verdict, ILogger log)
+    private void LogOnce(RunVerdict verdict, ILogger log)
     {
         lock (_gate)
         {
-            if (_logged == (verdict.Timeline, verdict.Action))
+            if (_logged == (verdict.Run, verdict.Action))
                 return;
 
-            _logged = (verdict.Timeline, verdict.Action);
+            _logged = (verdict.Run, verdict.Action);
         }
 
-        string hosts = string.Join(", ", verdict.Unchecked), timeout = DurationFormat.Of(HostRegistration.CheckTimeout);
-        if (verdict.Action == TimelineAction.Wait)
+        string hosts = string.Join(", ", verdict.Unconfirmed), timeout = DurationFormat.Of(HostRegistration.CheckTimeout);
+        if (verdict.Action == RunAction.Wait)
             HostRegistryLogMessages.HostsAreAwaited(log, hosts, timeout);
         else
             HostRegistryLogMessages.HostsAreOverdue(log, hosts, timeout);

@@ -6,7 +6,7 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Stores the reports of activations that a database failover has lost (safety rule 35).</summary>
+/// <summary>Stores the reports of activations whose commits the database has lost (safety rule 35).</summary>
 /// <remarks>
 /// Invariants: a report names the current storage of each peer of the group, so that a recovery retires it. Its
 /// transaction also raises the peers' epochs. Every activation, including one that is about to recover, therefore
@@ -17,10 +17,14 @@ internal static class LostActivationStore
     private const string IsReport = "service = 'coordinator.loss'";
 
     /// <returns>Whether the loss requires a recovery, and was therefore reported.</returns>
-    public static async Task<bool> ReportAsync(NpgsqlConnection connection, LostActivation loss)
+    public static async Task<bool> ReportAsync(NpgsqlConnection connection, SuspectedLoss loss)
     {
+        // Locked rows make the writes of running peers fail, so a mere suspicion is checked without a lock.
+        if (!loss.RequiresRecovery(await ReadPositionAsync(connection, loss.Key, locking: "")))
+            return false;
+
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
-        if (!loss.RequiresRecovery(await LockPeersAsync(connection, loss.Key)))
+        if (!loss.RequiresRecovery(await ReadPositionAsync(connection, loss.Key, locking: "FOR UPDATE")))
             return false;
 
         await using NpgsqlCommand report = new(
@@ -52,10 +56,10 @@ internal static class LostActivationStore
     }
 
     // A recovery locks the rows in the same order.
-    private static async Task<StorageMark?> LockPeersAsync(NpgsqlConnection connection, PeerKey key)
+    private static async Task<StorageMark?> ReadPositionAsync(NpgsqlConnection connection, PeerKey key, string locking)
     {
         await using NpgsqlCommand select = new(
-            "SELECT peer_id, storage_id, epoch, write_seq FROM coordinator.peer WHERE group_id = $1 ORDER BY peer_id FOR UPDATE", connection);
+            $"SELECT peer_id, storage_id, epoch, write_seq FROM coordinator.peer WHERE group_id = $1 ORDER BY peer_id {locking}", connection);
         await using NpgsqlDataReader rows = await select.Add(key.Group).ExecuteReaderAsync();
         StorageMark? stored = null;
         while (await rows.ReadAsync())

@@ -8,7 +8,8 @@ internal sealed class HostActivation(PeerKey key, StorageMark mark)
 {
     public PeerKey Key => key;
 
-    public StorageMark Mark => mark;
+    /// <summary>The last position that the database has acknowledged.</summary>
+    public StorageMark Mark { get; set; } = mark;
 
     /// <summary>The count that the host's record must reach.</summary>
     public long Number { get; set; }

@@ -1,0 +1,40 @@
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.Failover;
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>Stores the run of the database server on which each peer's storage last started (safety rule 35).</summary>
+/// <remarks>
+/// Invariant: a row is written only after the verdict on its run. A peer that verifies a later run while it is running
+/// leaves the row unchanged, because no unconfirmed record remains for the next activation to find.
+/// </remarks>
+internal static class VerifiedRunStore
+{
+    private const string IsRunOfStorage = "service = 'coordinator.run' AND grain_type = $1";
+
+    /// <returns>The run, or null if none is recorded.</returns>
+    public static async Task<DatabaseRun?> ReadAsync(NpgsqlConnection connection, Guid storageId)
+    {
+        await using NpgsqlCommand read = new($"SELECT convert_from(payload, 'UTF8') FROM {HostRecordTable.Table} WHERE {IsRunOfStorage}", connection);
+        string payload = await read.Add(storageId.ToString()).ExecuteScalarAsync() as string ?? "";
+        return StoredNumbers.Parse(payload.Split(' ')) is [var system, var timeline, var start] ? new DatabaseRun(system, timeline, start) : null;
+    }
+
+    public static async Task<int> WriteAsync(NpgsqlConnection connection, Guid storageId, DatabaseRun run)
+    {
+        await using NpgsqlBatch write = connection.CreateWrite(
+            $"""
+            INSERT INTO {HostRecordTable.Table} AS stored (service, grain_type, key0, key1, key_text, version, payload)
+            VALUES ('coordinator.run', $1, 0, 0, '', 0, convert_to($2, 'UTF8'))
+            ON CONFLICT (service, grain_type, key0, key1, key_text) DO UPDATE SET payload = excluded.payload WHERE stored.payload <> excluded.payload
+            """);
+        return await write.Add(storageId.ToString()).Add(StoredNumbers.Format([run.System, run.Timeline, run.Start])).ExecuteNonQueryAsync();
+    }
+
+    public static async Task<int> DeleteAsync(NpgsqlConnection connection, Guid storageId)
+    {
+        await using NpgsqlBatch delete = connection.CreateWrite($"DELETE FROM {HostRecordTable.Table} WHERE {IsRunOfStorage}");
+        return await delete.Add(storageId.ToString()).ExecuteNonQueryAsync();
+    }
+}
