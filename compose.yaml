@@ -1,6 +1,6 @@
 # Three servers on one machine, at http://localhost:7401, 7402 and 7403. Each server uses only its own PostgreSQL
 # server. Prefer compose.orleans.yaml unless the databases must be isolated. It secures the servers and moves the peers
-# of a failed server.
+# of a failed server. This file requires no token, so every user of the machine has full access.
 #
 #   echo "COORDINATOR_SECRET=$(head -c 32 /dev/urandom | base64)" >> .env     # once, unless already set: the database password
 #   docker compose up --build

@@ -145,7 +145,8 @@ public class CoordinatorCluster
     /// <returns>A task that completes when all groups have the level.</returns>
     /// <exception cref="CoordinatorException">
     /// The request was rejected. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if a member does not support the
-    /// level.
+    /// level. It is <see cref="ErrorCode.ConditionFailed"/> if the level would reject other local users of a server.
+    /// The message then lists those callers, and a repeated call succeeds.
     /// </exception>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder))]
     public virtual async Task ConfirmUpgradeAsync(int level, CancellationToken cancellationToken = default)

@@ -104,7 +104,8 @@ internal sealed class HostSupervisor(
             Uri url = orleans.Url ?? ListenAddressParser.ReachableFromHere(web.Address);
             try
             {
-                return await OrleansStartup.StartAsync(connectionString, options, web.Certificate, url, restore, Serve, web.Loggers, stopping);
+                return await OrleansStartup.StartAsync(
+                    connectionString, options with { LocalUsers = web.LocalUsers }, web.Certificate, url, restore, Serve, web.Loggers, stopping);
             }
             catch (DatabaseRefusedException e)
             {
@@ -120,13 +121,17 @@ internal sealed class HostSupervisor(
 
     private void Serve(SiloHost host)
     {
-        if (!host.Failed.IsCompleted)
-            web.Serve(host.Configure);
+        if (host.Failed.IsCompleted)
+            return;
+
+        web.LocalUsers.Guard.Group = host.Groups[0];
+        web.Serve(host.Configure);
     }
 
     private void StartServices(SiloHost host)
     {
         (options, restore, _loggedProblem) = (options with { TrustStorage = false }, null, null);
+        monitor.LocalUsers = web.LocalUsers.Guard;
         monitor.Serves();
         if (options.Backup is { } backup)
         {

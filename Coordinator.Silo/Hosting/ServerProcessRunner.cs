@@ -179,6 +179,7 @@ internal sealed class ServerProcessRunner : IDisposable
             _logger.SettingNotUsed(unused);
         foreach (string note in _options.Notes)
             _logger.StartupWarning(note);
+        _web.LocalUsers.WarnIfUnsupported();
         string[] missing =
         [
             .. _options.Certificate is null ? ["without encryption"] : Array.Empty<string>(),

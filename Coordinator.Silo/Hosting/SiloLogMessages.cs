@@ -133,6 +133,11 @@ internal static partial class SiloLogMessages
         + "to Require on all servers, or set Coordinator:AllowInsecure to true if the network is trusted")]
     public static partial void OrleansClientRejected(this ILogger logger, EndPoint? address);
 
+    [LoggerMessage(1069, LogLevel.Warning,
+        "Every user of this machine has full access, because this operating system does not report who opened a local connection. "
+        + "On a shared machine, set Coordinator:RequireAuthentication to true, and Coordinator:Orleans:Tls to Require")]
+    public static partial void LocalUsersNotIdentified(this ILogger logger);
+
     [LoggerMessage(3151, LogLevel.Warning, "Rejoining the cluster: {Why}")]
     public static partial void Rejoining(this ILogger logger, string why);
 

@@ -74,6 +74,8 @@ internal sealed class WebServer : IAsyncDisposable
         // By default, Kestrel would buffer 1 MiB for each request that waits for the RequestBodyBudget.
         builder.WebHost.UseKestrelCore().UseSockets(sockets => sockets.MaxReadBufferSize = 128 * 1024).ConfigureKestrel(ConfigureKestrel);
         _app = builder.Build();
+        LocalUsers = new LocalUserMiddleware(options, Loggers.CreateLogger("Coordinator"));
+        _app.Services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.LocalUsers = LocalUsers.Guard;
         _pipeline = _starting = Build(app =>
         {
             // Do not trace requests during startup, because callers that wait for readiness poll many times per second.
@@ -92,6 +94,9 @@ internal sealed class WebServer : IAsyncDisposable
 
     /// <summary>The export settings for metrics, traces and logs.</summary>
     public OtlpSettings Otlp { get; }
+
+    /// <summary>The check of other users of the machine, which all listeners of the server share.</summary>
+    public LocalUserMiddleware LocalUsers { get; }
 
     /// <summary>The warnings that /v1/status returns.</summary>
     public SiloWarnings Warnings { get; } = new();
@@ -243,6 +248,7 @@ internal sealed class WebServer : IAsyncDisposable
         kestrel.Listen(_endpoint, listen =>
         {
             listen.Protocols = HttpProtocols.Http1;
+            listen.Use(next => connection => LocalUsers.MarkAsync(connection, next));
             if (_certificateOptions is not null)
                 ListenerTlsConfigurator.Use(listen, () => Certificate!, _certificateOptions.AcceptsPlaintext, _certificateOptions.ClientAuthority);
         });

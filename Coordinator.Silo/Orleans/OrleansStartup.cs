@@ -6,6 +6,7 @@ using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
+using Orleans.Configuration;
 
 namespace Coordinator.Silo.Orleans;
 
@@ -78,14 +79,19 @@ internal static class OrleansStartup
     private static OrleansOptions Resolve(CoordinatorOptions options, ServerCertificate? certificate)
     {
         OrleansOptions orleans = options.Orleans!;
+        Action<SiloConnectionOptions>? tls = orleans is { Tls: not OrleansTlsMode.None, CertificateAuthority: { } authority } && certificate is not null
+            ? connections => OrleansTlsConfigurator.Use(connections, orleans.Tls, certificate, authority, orleans.CertificateNames)
+            : orleans.Secure;
         return orleans with
         {
             Address = orleans.Address ?? AdvertisedAddressResolver.Of(options.Listen.Address),
             // A dead silo's shutdown must not wait for the network, because the shutdown delays the next silo.
             Configure = silo => silo.Services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(5)),
-            Secure = orleans is { Tls: not OrleansTlsMode.None, CertificateAuthority: { } authority } && certificate is not null
-                ? connections => OrleansTlsConfigurator.Use(connections, orleans.Tls, certificate, authority, orleans.CertificateNames)
-                : orleans.Secure,
+            Secure = connections =>
+            {
+                tls?.Invoke(connections);
+                options.LocalUsers?.UseForOrleans(connections);
+            },
         };
     }
 }

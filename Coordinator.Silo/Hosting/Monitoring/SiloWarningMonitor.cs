@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
+using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Http;
 using Coordinator.Server.Instances;
@@ -11,7 +12,7 @@ namespace Coordinator.Silo.Hosting;
 
 /// <summary>
 /// Checks once a minute for problems with disks, clocks, the certificate, permissions, database settings, configuration
-/// size and backups. A slow database and an outdated server are reported within seconds.
+/// size and backups. A slow database, an outdated server and other local users are reported within seconds.
 /// </summary>
 /// <remarks>
 /// This class logs when a problem begins and ends, and maintains the list of warnings for the status page. The checks
@@ -41,6 +42,7 @@ internal sealed class SiloWarningMonitor(
     private bool _isInGracePeriod;
     private string? _encryptsOtherwise;
     private string? _slowness;
+    private string? _localCallers;
     private IReadOnlyList<string> _outdated = [];
     private readonly TaskCompletionSource _serves = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _running = Task.CompletedTask;
@@ -56,6 +58,9 @@ internal sealed class SiloWarningMonitor(
     /// yet, or if it is inside another monitored folder.
     /// </summary>
     public string? DatabaseFolder { get; set; }
+
+    /// <summary>The check of other local users, or null during startup. Each query also updates that check.</summary>
+    public LocalUserGuard? LocalUsers { get; set; }
 
     public DiskSpaceReader Disks { get; init; } = new();
 
@@ -100,6 +105,9 @@ internal sealed class SiloWarningMonitor(
         CheckCertificate(found);
         if (_mayAllAdminister)
             found.Add(Warning("AllAdminister", "No access policy is enabled, so every authenticated caller can administer the cluster."));
+        _localCallers = LocalUsers?.DescribeCallers();
+        if (_localCallers is not null)
+            found.Add(Warning(LocalUserGuard.WarningCode, _localCallers));
         CheckSecretKeys(found);
         CheckVersions(found);
         CheckGracePeriod(found);
@@ -140,7 +148,8 @@ internal sealed class SiloWarningMonitor(
         }
     }
 
-    private bool HasUrgentChange() => Host?.DatabaseHealth?.Slowness != _slowness || !FindOutdated().SequenceEqual(_outdated);
+    private bool HasUrgentChange() =>
+        LocalUsers?.DescribeCallers() != _localCallers || Host?.DatabaseHealth?.Slowness != _slowness || !FindOutdated().SequenceEqual(_outdated);
 
     private IReadOnlyList<string> FindOutdated() => Host?.FindOutdatedInstances() ?? [];
 

@@ -21,7 +21,8 @@ internal sealed record CoordinatorOptions : StorageOptions
     public required CertificateOptions? Certificate { get; init; }
 
     /// <summary>
-    /// Whether the silo is allowed to accept connections from other machines without authentication or encryption.
+    /// Whether the silo is allowed to accept connections from other machines and other local users without
+    /// authentication or encryption.
     /// </summary>
     public required bool AllowInsecure { get; init; }
 
@@ -133,6 +134,9 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// <summary>The storage positions that this process has reached. Copies of the options share them.</summary>
     public StorageWritePositionCache? StorageWritePositionCache { get; init; }
 
+    /// <summary>The check of other users of the machine, or null before the web server exists.</summary>
+    public LocalUserMiddleware? LocalUsers { get; init; }
+
     public ServerOptions ToServerOptions() => new()
     {
         DataFolder = DataFolder,
@@ -143,7 +147,7 @@ internal sealed record CoordinatorOptions : StorageOptions
             LosslessFailovers = LosslessFailovers,
             Memory = StorageWritePositionCache,
         },
-        Interfaces = new() { SecretKeys = SecretKeys, SecretPrefixes = SecretPrefixes, CheckedPrefixes = CheckedPrefixes },
+        Interfaces = new() { SecretKeys = SecretKeys, SecretPrefixes = SecretPrefixes, CheckedPrefixes = CheckedPrefixes, LocalUsers = LocalUsers?.Guard },
         AllowFsyncOff = AllowFsyncOff,
         Peers = Peers,
         Groups = Groups,

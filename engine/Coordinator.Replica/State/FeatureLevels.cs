@@ -222,6 +222,9 @@ internal static class FeatureLevels
     /// <summary>The level from which a release that names its acquire request frees no other permits.</summary>
     internal const int ExactPermitReleases = 16;
 
+    /// <summary>The level from which other users of a server's machine need a credential.</summary>
+    internal const int LocalUserChecks = 16;
+
     /// <summary>
     /// The lowest level at which this version serves requests. Replicas still apply all lower levels, because an old
     /// log must replay to the same state.

@@ -61,17 +61,33 @@ internal sealed class Authenticator(
         if (context.Request.Headers.Authorization is not { Count: > 0 } header)
         {
             Caller caller = Caller.Of(context);
-            bool lacksRequiredIdentity = options.RequireAuthentication && caller.Identity.Name.Length == 0;
-            if (lacksRequiredIdentity && !AllowsAnonymous(context))
-                return (null, ErrorCode.Unauthenticated, "");
-
-            return (caller, ErrorCode.Ok, "");
+            return caller.Identity.Name.Length > 0 ? (caller, ErrorCode.Ok, "") : AdmitAnonymous(context, caller);
         }
 
         if (header is not [{ } text] || !text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
             return Reject("The Authorization header contains no access token. Use the format \"Bearer TOKEN\".");
 
         return await FindAsync(text[Scheme.Length..].Trim(), Caller.AddressOf(context), context.RequestAborted);
+    }
+
+    private (Caller?, ErrorCode, string) AdmitAnonymous(HttpContext context, Caller caller)
+    {
+        if (options.RequireAuthentication)
+            return AllowsAnonymous(context) ? (caller, ErrorCode.Ok, "") : Reject("");
+        if (options.LocalUsers is not { } guard || context.Features.Get<OtherLocalUser>() is not { } user || AllowsAnonymous(context))
+            return (caller, ErrorCode.Ok, "");
+
+        LocalUserAccess access = guard.Access;
+        if (access == LocalUserAccess.Undecided)
+            return (null, ErrorCode.NoQuorum, "The server is starting. Try again later.");
+
+        string program = Caller.ClientOf(context.Request);
+        guard.Note(user, program.Length > 0 ? $"on the HTTP port ({program})" : "on the HTTP port", isAdmitted: access == LocalUserAccess.Open);
+
+        // The confirmation also ends the caller's open connections and waiting requests.
+        return access == LocalUserAccess.Open
+            ? (new Caller(caller.Identity, _ => Task.FromResult(guard.Access != LocalUserAccess.Closed)), ErrorCode.Ok, "")
+            : Reject(LocalUserGuard.Rejection);
     }
 
     private async Task<(Caller?, ErrorCode, string)> FindAsync(string token, string address, CancellationToken abandoned)

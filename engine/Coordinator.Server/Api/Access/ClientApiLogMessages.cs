@@ -48,6 +48,20 @@ internal static partial class ClientApiLogMessages
         + "Set OperatorToken")]
     public static partial void OperatorMissing(this ILogger logger);
 
+    [LoggerMessage(1114, LogLevel.Warning,
+        "Admitted {Caller} without a credential. From feature level {Level}, other users of this machine need one. "
+        + "Before you confirm the upgrade, give this caller a token (coordctl token create NAME)")]
+    public static partial void LocalUserAdmitted(this ILogger logger, string caller, int level);
+
+    [LoggerMessage(1115, LogLevel.Warning,
+        "Rejected {Caller}, because other users of this machine need a credential. For HTTP and the .NET client, create a token "
+        + "(coordctl token create NAME). For the Orleans ports, set Coordinator:Orleans:Tls to Require and use certificates")]
+    public static partial void LocalUserRejected(this ILogger logger, string caller);
+
+    [LoggerMessage(1116, LogLevel.Warning,
+        "Cannot write {File}, so other users of this machine can reach the Orleans ports while this server restarts: {Problem}")]
+    public static partial void LocalUserFileNotWritten(this ILogger logger, string file, string problem);
+
     [LoggerMessage(1120, LogLevel.Debug, "Connection {ConnectionId}: opened by \"{ClientName}\" (release {Release})")]
     public static partial void WireOpened(this ILogger logger, string connectionId, string clientName, string release);
 

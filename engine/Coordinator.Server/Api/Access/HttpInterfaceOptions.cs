@@ -61,6 +61,9 @@ public sealed class HttpInterfaceOptions
     /// <summary>The secret handling of <c>coordctl</c> when it serves its own requests, or null in a server.</summary>
     internal CoordctlOfflineSecretPolicy? Offline { get; init; }
 
+    /// <summary>The check of other users of the machine, or null outside a dedicated server.</summary>
+    internal LocalUserGuard? LocalUsers { get; set; }
+
     /// <summary>The source of stale snapshots without a running peer, or null outside a dedicated server.</summary>
     internal StoredSnapshotSaver? StoredSnapshots { get; set; }
 

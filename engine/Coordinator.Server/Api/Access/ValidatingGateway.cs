@@ -519,6 +519,9 @@ internal sealed class ValidatingGateway(
             }
         }
 
+        if (request.ConfirmUpgrade is { } confirm && options.LocalUsers?.CheckConfirmation(confirm.Level, group) is { } callers)
+            return new ClusterAnswer { Error = ErrorCode.ConditionFailed, Message = callers };
+
         return await group.AdministerAsync(request, abandoned);
     }
 

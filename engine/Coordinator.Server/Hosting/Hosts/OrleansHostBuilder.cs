@@ -28,7 +28,8 @@ internal static class OrleansHostBuilder
         // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
         builder.Services.AddSingleton<IHostLifetime, NoOpHostLifetime>();
         // These options apply to clients that connect through the Orleans cluster.
-        builder.Services.Configure<HttpInterfaceOptions>(clients => clients.Secrets = options.Interfaces.Secrets.Copy());
+        builder.Services.Configure<HttpInterfaceOptions>(
+            clients => (clients.Secrets, clients.LocalUsers) = (options.Interfaces.Secrets.Copy(), options.Interfaces.LocalUsers));
         builder.Services.AddSingleton<OrleansFatalErrorHandler>();
         builder.Services.AddSingleton<IFatalErrorHandler>(services => services.GetRequiredService<OrleansFatalErrorHandler>());
         builder.UseOrleans(silo =>

@@ -46,7 +46,7 @@ internal static class ClusterOpenApiOperations
 
     public static readonly OpenApiRouteDescription ConfirmUpgrade = new(
         "confirmUpgrade", "Irreversibly raises the feature level.", Json<GroupAdminResultJson>(["level"], ["warning"]),
-        [Number("level", "The new feature level.", max: int.MaxValue).Required()]);
+        [Number("level", "The new feature level.", max: int.MaxValue).Required()], ConditionFailed);
 
     public static readonly OpenApiRouteDescription Snapshot = new(
         "getSnapshot", "Downloads a group's state.", new("application/octet-stream"),
