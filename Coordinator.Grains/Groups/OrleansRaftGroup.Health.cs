@@ -13,9 +13,7 @@ namespace Coordinator.Grains;
 /// </summary>
 internal sealed partial class OrleansRaftGroup
 {
-    private static readonly TimeSpan PeersTimeout = TimeSpan.FromSeconds(20);
-
-    private readonly long _startedAt = TimeProvider.System.GetTimestamp();
+    private readonly PeerReadinessGate _readiness = new(TimeProvider.System);
 
     /// <summary>
     /// Returns the group's durability, or <see langword="null"/> if no peer has reported the group's member list.
@@ -35,12 +33,15 @@ internal sealed partial class OrleansRaftGroup
     }
 
     /// <summary>
-    /// Returns whether the silo is still waiting after startup for all of the group's peers to run. The wait is
-    /// normally short, because the peers of a stopped silo soon move to other silos. The wait has a time limit, because
-    /// the silo can serve requests even if one peer cannot start. For example, that peer's database might be
-    /// unavailable.
+    /// Returns whether the silo is still waiting after startup for the group's peers. The peers of a stopped silo move
+    /// to the remaining silos, one of which can then hold a majority. The silo therefore also waits until peers have
+    /// moved back.
     /// </summary>
-    public bool AwaitsPeers(GroupStatusView view) => !view.AllCaughtUp && Time.GetElapsedTime(_startedAt) < PeersTimeout;
+    /// <remarks>A move can begin during the prediction, so the members are checked before and after it.</remarks>
+    public bool AwaitsPeers(GroupStatusView view) => AwaitsMembers(view) || _moves.ExpectsMoves() || AwaitsMembers(Hosted.View());
+
+    /// <summary>Whether a peer is <see cref="MemberProgress.Out"/>, which suspends the group's balancing.</summary>
+    public bool HasMemberOut => Hosted.View() is var view && view.Members.Any(member => IsOut(view, member));
 
     public FailureTolerance GetTolerance(GroupStatusView view) =>
         FailureTolerance.Of(view, member => DependenciesOf(view, new PeerId(member.PeerId))).CappedBy(GetMembershipTolerance());
@@ -57,6 +58,29 @@ internal sealed partial class OrleansRaftGroup
         true => "the clients",
         false => "the durability markers outside it and the clients",
     };
+
+    private bool AwaitsMembers(GroupStatusView view) =>
+        _readiness.Waits(view.Leader.IsNone ? [] : [.. view.Members.Select(member => ProgressOf(view, member))]);
+
+    private MemberProgress ProgressOf(GroupStatusView view, MemberFact member)
+    {
+        // The view can still have the report of the silo that a peer has just left.
+        bool hasJustArrived = FindHosted(new PeerId(member.PeerId)) is { Runs: false };
+        if (view.HasCaughtUp(member) && !hasJustArrived)
+            return MemberProgress.CaughtUp;
+        if (IsOut(view, member))
+            return MemberProgress.Out;
+
+        bool followsLeader = view.FactOf(member) is { Detail.Length: 0, LeaderPeerId: not 0 } fact && PeerStatusMapper.Runs(fact);
+        return followsLeader || IsLoading(member) ? MemberProgress.CatchingUp : MemberProgress.Unknown;
+    }
+
+    private bool IsOut(GroupStatusView view, MemberFact member)
+    {
+        PeerId peer = new(member.PeerId);
+        bool isLost = view.FactOf(member) is { } fact ? fact.State == "quarantined" : IsKnownGone(peer);
+        return isLost || _abilities.FailsEverywhere(new(Group, peer));
+    }
 
     private (int, string?) GetMembershipTolerance() => Options.Membership?.GetTolerance()
         ?? (_locations.IsShared ? (int.MaxValue, null) : (0, "No peer can start or move without the database of the grain directory."));

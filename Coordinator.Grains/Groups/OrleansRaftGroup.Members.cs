@@ -134,8 +134,7 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
     public UnreportedPeerStatus DescribeAbsent(MemberFact member)
     {
         string database = TitleOf(member.Silo);
-        bool isGone = _gone.TryGetValue(new PeerId(member.PeerId), out (long At, bool IsGone) known) && known.IsGone;
-        if (isGone)
+        if (IsKnownGone(new PeerId(member.PeerId)))
         {
             return UnreportedPeerStatus.Lost(_locations.IsShared
                 ? $"{database} no longer contains the store, which is being replaced."
@@ -172,6 +171,8 @@ internal sealed partial class OrleansRaftGroup : IPeerHost
                 _ = Task.Run(() => hosted.LeaveAsync(PeerLoop.HasLeft));
         }
     }
+
+    private bool IsKnownGone(PeerId peer) => _gone.TryGetValue(peer, out (long At, bool IsGone) known) && known.IsGone;
 
     private bool HasLeft(PeerId peer, GroupStatusView view) =>
         _left.ContainsKey(peer) || (view.HasLeft(peer, storageId: null) && (_left[peer] = true));

@@ -29,6 +29,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
     private readonly RemotePeerReports _reports;
     private readonly SiloPollScheduler _pace;
     private readonly ForwardedRequestTracker _forwarded;
+    private readonly PeerMovePlanner _moves;
     private readonly PeerStorageLocations _locations;
     private readonly PeerDatabases _databases;
     private readonly PeerGrainClient _grains;
@@ -41,7 +42,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
     public OrleansRaftGroup(
         int group, HostedGroups hosted, OrleansRaftGroupList groups, OrleansGroupOptions options, ClusterIdentity cluster, ILocalSiloDetails silo,
         SiloNameResolver names, SiloEligibilityEvaluator abilities, RemotePeerReports reports, SiloPollScheduler pace, PeerGrainClient grains,
-        ForwardedRequestTracker forwarded,
+        ForwardedRequestTracker forwarded, PeerMovePlanner moves,
         PeerActivationBackoff tombstones, PeerStorage storage, PeerStorageLocations locations, PeerDatabases databases, ILogger log)
     {
         Group = group;
@@ -57,6 +58,7 @@ internal sealed partial class OrleansRaftGroup : IAsyncDisposable
         _pace = pace;
         _grains = grains;
         _forwarded = forwarded;
+        _moves = moves;
         _storage = storage;
         _locations = locations;
         _databases = databases;

@@ -65,6 +65,7 @@ internal static class OrleansGroupExtensions
         builder.Services.TryAddSingleton<IHeartbeatStore, ApplicationSiloHeartbeatStore>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(CreateWithLogger<FailureDetector>);
         builder.Services.AddSingleton(CreateWithLogger<PeerSupervisor>);
+        builder.Services.AddSingleton<PeerMovePlanner>();
         builder.Services.AddSingleton(CreateWithLogger<PeerBalancer>);
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, OrleansGroupLifecycleParticipant>();
         return builder;

@@ -14,12 +14,9 @@ namespace Coordinator.Grains;
 /// the peer's database, or if the peer is in a backoff period (tombstone).
 /// </summary>
 internal sealed class PeerBalancer(
-    IReadOnlyList<OrleansRaftGroup> groups, SiloEligibilityEvaluator abilities, RemotePeerReports reports, PeerStorageLocations locations,
+    IReadOnlyList<OrleansRaftGroup> groups, SiloEligibilityEvaluator abilities, PeerMovePlanner planner, PeerStorageLocations locations,
     OrleansGroupOptions options, PeerSiloLocator whereabouts, SiloPeerReportClient others, ILogger log)
 {
-    /// <summary>The maximum number of groups that move a peer concurrently.</summary>
-    private const int MaxMoves = 16;
-
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
@@ -52,24 +49,8 @@ internal sealed class PeerBalancer(
 
     private async Task CheckAsync(CancellationToken stopping)
     {
-        // The only peer of a shared database has no better silo, so an application instance never compiles the policy.
-        if (locations.IsShared && groups.Count == 1 && locations.PeersOf(0).Count == 1)
-            return;
-        // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
-        // peers to them.
-        SiloWithZone<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => abilities.IsAtLeastAsCapable(host.Silo))];
-        SiloAddress[] available = [.. reports.AvailableSilos().Append(whereabouts.Own).Order()];
-        Dictionary<PeerKey, SiloAddress> placed = ActivePeers();
-        IReadOnlyList<PeerMove<SiloAddress>> moves = [.. PeerPlacementPolicy
-            .MovesToDatabases(placed, peer => Array.FindAll(available, host => abilities.IsNextToDatabase(host, peer) && abilities.CanRun(host, peer)))
-            .Where(move => groups[move.Peer.Group].AllRun)];
-        if (moves.Count == 0)
-        {
-            moves = PeerPlacementPolicy.Moves(
-                whereabouts.Own, hosts, placed, peer => groups[peer.Group].Gateway.Leader()?.Peer == peer.Peer, MaxMoves,
-                peer => abilities.IsNextToDatabase(whereabouts.Own, peer));
-        }
-        if (moves.Count == 0)
+        (bool isUneven, IEnumerable<PeerMove<SiloAddress>> moves) = planner.PlanOwnMoves();
+        if (!isUneven)
         {
             _unevenSince = 0;
             return;
@@ -79,15 +60,8 @@ internal sealed class PeerBalancer(
         if (_unevenSince == 0)
             _unevenSince = TimeProvider.System.GetTimestamp();
         if (TimeProvider.System.GetElapsedTime(_unevenSince) >= options.BalanceDelay)
-            await Task.WhenAll(moves.Where(move => whereabouts.Own.Equals(placed[move.Peer])).Take(MaxMoves).Select(move => MoveAsync(move, stopping)));
+            await Task.WhenAll(moves.Select(move => MoveAsync(move, stopping)));
     }
-
-    /// <summary>
-    /// Returns the silo on which each peer runs. Only groups whose peers are all active are included.
-    /// </summary>
-    private Dictionary<PeerKey, SiloAddress> ActivePeers() => reports.ActivePeers()
-        .GroupBy(one => one.Key.Group).Where(group => group.Count() == locations.PeersOf(group.Key).Count)
-        .SelectMany(group => group).ToDictionary();
 
     /// <summary>
     /// Moves peers that cannot currently run on this silo to a silo that can run them. Otherwise, these peers could

@@ -41,14 +41,23 @@ internal sealed class SiloEligibilityEvaluator(
             databases.Find(name)?.RequestCheck();
     }
 
+    /// <summary>Returns whether every responding silo lacks the peer's database or failed to run the peer.</summary>
+    public bool FailsEverywhere(PeerKey key)
+    {
+        SiloEligibility[] all =
+            [.. reports.AvailableSilos().Append(own).Select(host => AbilityOf(host, key)).Where(ability => ability != SiloEligibility.OtherCluster)];
+        return all.Length > 0 && all.All(ability => ability is SiloEligibility.NoDatabase or SiloEligibility.Tombstone);
+    }
+
     /// <summary>Returns whether this silo can reach the peer's database.</summary>
     public bool Reaches(PeerKey key) => LimitsOf(own) is { } limits && !limits.Unreached.Contains(DatabaseOf(key));
 
     /// <summary>
-    /// Returns whether the silo can reach every database that this silo can reach, and supports the feature levels of
-    /// all groups.
+    /// Returns whether the silo can reach every database that <paramref name="other"/> can reach, and supports the
+    /// feature levels of all groups.
     /// </summary>
-    public bool IsAtLeastAsCapable(SiloAddress host) => LimitsOf(host) is { } limits && !limits.Unreached.Except(databases.FindUnreached()).Any()
+    public bool IsAtLeastAsCapable(SiloAddress host, SiloAddress other) => LimitsOf(host) is { } limits
+        && !limits.Unreached.Except(LimitsOf(other)?.Unreached ?? databases.FindUnreached()).Any()
         && groups.All(group => limits.SupportedLevel >= group.FeatureLevel);
 
     /// <summary>

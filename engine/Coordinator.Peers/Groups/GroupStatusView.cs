@@ -179,6 +179,8 @@ internal sealed class GroupStatusView
     public static int FailuresTolerated((int Voters, int CaughtUp) half) =>
         Math.Max(0, half.CaughtUp - ((half.Voters / 2) + 1));
 
+    public bool HasCaughtUp(MemberFact member) => FactOf(member) is { } fact && PeerStatusMapper.Runs(fact) && fact.LastIndex >= CommitIndex - MaxLag;
+
     /// <summary>Returns whether the member has caught up and reports no problem with its database.</summary>
     public bool IsHealthy(MemberFact member) => HasCaughtUp(member) && FactOf(member)!.Detail.Length == 0;
 
@@ -194,7 +196,4 @@ internal sealed class GroupStatusView
         MemberFact[] voters = [.. Members.Where(votes)];
         return (voters.Length, voters.Count(HasCaughtUp));
     }
-
-    private bool HasCaughtUp(MemberFact member) => FactOf(member) is { } fact
-        && PeerStatusMapper.Runs(fact) && fact.LastIndex >= CommitIndex - MaxLag;
 }

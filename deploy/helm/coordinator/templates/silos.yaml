@@ -50,11 +50,11 @@ spec:
   serviceName: {{ $name }}-silos
   selector:
     matchLabels: {{- include "coordinator.selector" . | nindent 6 }}
-  # The servers can start in any order. An upgrade replaces one server at a time and waits until that server is ready
-  # and hosts its peers.
+  # The servers can start in any order. An upgrade replaces one server at a time, and continues when that server is
+  # ready. Readiness waits until the peers have moved back and caught up. A fixed delay is no substitute, and some
+  # Kubernetes versions ignore minReadySeconds with this policy.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
-  minReadySeconds: 10
   template:
     metadata:
       labels:

@@ -46,13 +46,14 @@ internal sealed class StatusEndpoints(ValidatingGateway gateway)
     private Task ReadyAsync(HttpContext context)
     {
         GroupStatus[] groups = GetStatus(context);
-        if (IsReady && !gateway.Gateways.All(group => group.Host.HasStartedPeers()))
+        bool isReady = IsReady;
+        if (isReady && !gateway.Gateways.All(group => group.Host.HasStartedPeers()))
         {
             return ProblemDetailsWriter.WriteAsync(
-                context, "Starting", "This instance forwards requests, but has not opened its own stores yet. Do not stop another instance now.",
+                context, "Starting", "This instance forwards requests, but stores are still loading or moving. Do not stop another instance now.",
                 StatusCodes.Status503ServiceUnavailable);
         }
-        return IsReady
+        return isReady
             ? HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
             : ProblemDetailsWriter.WriteAsync(context, ErrorCode.NoQuorum, GetNotReadyReason());
