@@ -159,20 +159,21 @@ public sealed partial class ChartTests
     }
 
     [HelmFact]
-    public async Task Only_the_documented_installation_has_a_persistent_data_directory()
+    public async Task A_new_installation_has_a_persistent_data_directory_by_default()
     {
-        Assert.Contains("--set persistence.enabled=true", new Documentation.Page("docs/operations/containers.md").Text, StringComparison.Ordinal);
-        string installed = Find(await RenderAsync([.. Operated, "persistence.enabled=true", "persistence.storageClass=fast"]), "StatefulSet", "coordinator");
-        Assert.Matches(@"(?s)\n  volumeClaimTemplates:.*name: data\n.*storageClassName: ""fast""", installed);
-        Assert.DoesNotContain("{name: data, emptyDir", installed, StringComparison.Ordinal);
-
-        // An upgrade cannot add a claim. With --reuse-values, it also lacks the new defaults.
         foreach (string[] values in (string[][])[Operated, [.. Operated, "persistence=null"]])
         {
-            string upgraded = Find(await RenderAsync(values), "StatefulSet", "coordinator");
-            Assert.DoesNotContain("volumeClaimTemplates", upgraded, StringComparison.Ordinal);
-            Assert.Contains("{name: data, emptyDir", upgraded, StringComparison.Ordinal);
+            string installed = Find(await RenderAsync(values), "StatefulSet", "coordinator");
+            Assert.Matches(@"(?s)\n  volumeClaimTemplates:.*name: data\n", installed);
+            Assert.DoesNotContain("{name: data, emptyDir", installed, StringComparison.Ordinal);
         }
+
+        string fast = Find(await RenderAsync([.. Operated, "persistence.storageClass=fast"]), "StatefulSet", "coordinator");
+        Assert.Contains("storageClassName: \"fast\"", fast, StringComparison.Ordinal);
+
+        string disabled = Find(await RenderAsync([.. Operated, "persistence.enabled=false"]), "StatefulSet", "coordinator");
+        Assert.DoesNotContain("volumeClaimTemplates", disabled, StringComparison.Ordinal);
+        Assert.Contains("{name: data, emptyDir", disabled, StringComparison.Ordinal);
     }
 
     private static string PathOf(string file) => Path.Combine(RepositoryRoot.Path, Chart, file);

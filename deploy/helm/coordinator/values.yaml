@@ -27,10 +27,10 @@ databases:
       storageClass: "" # Defaults to the cluster's default storage class.
     resources: {}
 
-# A volume for each server's data directory, whose durability markers reveal a restored or emptied database. Enable it
-# for a new installation. Kubernetes rejects an upgrade that changes these values (see docs/operations/containers.md).
+# A volume for each server's data directory, whose durability markers reveal a restored or emptied database. Kubernetes
+# rejects an upgrade that changes these values (see docs/operations/containers.md).
 persistence:
-  enabled: false
+  enabled: null # By default, a new installation has volumes, and an existing one stays as it is.
   size: 1Gi
   storageClass: "" # Defaults to the cluster's default storage class.
 

@@ -101,3 +101,15 @@ allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
 capabilities: {drop: [ALL]}
 {{- end }}
+
+{{/* "true" if each server has a volume. By default, only an installation without volumes stays without them, because
+     Kubernetes cannot add claims to a StatefulSet. */}}
+{{- define "coordinator.isPersistent" -}}
+{{- $chosen := (.Values.persistence).enabled -}}
+{{- if kindIs "bool" $chosen -}}
+{{- if $chosen }}true{{ end -}}
+{{- else -}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "coordinator.name" .) -}}
+{{- if or (not $installed) ($installed.spec).volumeClaimTemplates }}true{{ end -}}
+{{- end -}}
+{{- end }}

@@ -186,7 +186,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        {{- if not (.Values.persistence).enabled }}
+        {{- if not (include "coordinator.isPersistent" .) }}
         - {name: data, emptyDir: {}}
         {{- end }}
         - {name: temporary, emptyDir: {}}
@@ -208,7 +208,7 @@ spec:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-  {{- if (.Values.persistence).enabled }}
+  {{- if include "coordinator.isPersistent" . }}
   # A claim template is immutable, so it must not have labels that change with the chart's version.
   volumeClaimTemplates:
     - apiVersion: v1
@@ -217,10 +217,10 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
+        {{- with (.Values.persistence).storageClass }}
         storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.persistence.size | default "1Gi" | quote }}
+            storage: {{ (.Values.persistence).size | default "1Gi" | quote }}
   {{- end }}
