@@ -1,4 +1,5 @@
 using System.Net;
+using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
@@ -11,8 +12,8 @@ namespace Coordinator.Silo.Orleans;
 /// Secures the Orleans connections of a new cluster with automatically generated keys
 /// (<see cref="SiloTlsCertificateManager"/>). The keys are used if the Orleans ports would otherwise be open to the
 /// network without the operator's consent. The first server decides for the whole cluster and stores the decision in
-/// the database. An existing cluster stays unencrypted, because its running members could not reach a server that
-/// requires TLS.
+/// the database. An existing cluster cannot switch, because its running members could not reach a server that requires
+/// TLS. Its operator must therefore secure the ports or consent.
 /// </summary>
 internal static class AutomaticOrleansTlsSetup
 {
@@ -23,6 +24,7 @@ internal static class AutomaticOrleansTlsSetup
     /// The options to start the silo with, and the silo's keys if it uses them. The caller disposes the keys.
     /// </returns>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
+    /// <exception cref="StartupException">The ports would be open to the network without consent.</exception>
     public static async Task<(CoordinatorOptions Options, SiloTlsCertificateManager? Keys)> SecureAsync(
         ConnectionSource tables, string connectionString, CoordinatorOptions options, ILogger log, CancellationToken cancellationToken)
     {
@@ -30,12 +32,9 @@ internal static class AutomaticOrleansTlsSetup
         if (orleans.Tls == OrleansTlsMode.Require)
             return (options, null);
         bool? decision = orleans.Membership is null ? null : await orleans.Membership.ReadKeyDecisionAsync(cancellationToken);
-        if (!(decision ?? await DecideAsync(tables, wanted: options.OpenPortWarning is not null, cancellationToken)))
-        {
-            if (options.OpenPortWarning is { } warning)
-                log.StartupWarning(warning);
-            return (options, null);
-        }
+        if (!(decision ?? await DecideAsync(tables, wanted: options.OpenPortProblem is not null, cancellationToken)))
+            return options.OpenPortProblem is { } problem ? throw new StartupException(ExitCode.BadOptions, problem) : (options, null);
+
         // Raise the TLS mode to Require, because the modes Accept and Prefer would admit connections without a
         // certificate.
         if (orleans.Tls != OrleansTlsMode.None)

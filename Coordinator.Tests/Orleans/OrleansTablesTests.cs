@@ -1,4 +1,5 @@
 using Coordinator.Grains.Orleans;
+using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Hosting;
@@ -129,7 +130,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     [InlineData("Prefer", false, "Require")]
     [InlineData("Prefer", true, "Prefer")]
     [Trait("Category", "Slow")]
-    public async Task TLS_on_a_publicly_reachable_Orleans_port_can_stay_optional_only_in_an_existing_cluster(
+    public async Task TLS_on_a_publicly_reachable_Orleans_port_can_stay_optional_only_in_an_existing_cluster_with_consent(
         string configured, bool clusterExists, string expected)
     {
         string connectionString = server.ConnectionString(await server.CreateDatabaseAsync());
@@ -141,9 +142,19 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
         CoordinatorOptions defaults = OptionsReader.Read(new ConfigurationBuilder().Build());
         CoordinatorOptions options = defaults with
         {
-            OpenPortWarning = "The port is open.",
+            OpenPortProblem = "The port is open.",
             Orleans = defaults.Orleans! with { Tls = Enum.Parse<OrleansTlsMode>(configured) },
         };
+
+        if (clusterExists)
+        {
+            StartupException rejected = await Assert.ThrowsAsync<StartupException>(
+                () => AutomaticOrleansTlsSetup.SecureAsync(tables, connectionString, options, NullLogger.Instance, CancellationToken.None));
+            Assert.Equal(options.OpenPortProblem, rejected.Message);
+
+            // AllowInsecure removes the problem.
+            options = options with { OpenPortProblem = null };
+        }
 
         (CoordinatorOptions secured, SiloTlsCertificateManager? keys) = await AutomaticOrleansTlsSetup.SecureAsync(
             tables, connectionString, options, NullLogger.Instance, CancellationToken.None);

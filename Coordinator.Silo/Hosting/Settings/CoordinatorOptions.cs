@@ -122,11 +122,10 @@ internal sealed record CoordinatorOptions : StorageOptions
     public IReadOnlyList<string> Unused { get; init; } = [];
 
     /// <summary>
-    /// The warning to log if other machines can reach the Orleans ports without TLS and <see cref="AllowInsecure"/> is
-    /// not set. Otherwise, null. A new cluster does not log the warning and instead protects the ports with
-    /// <see cref="AutomaticOrleansTlsSetup"/>.
+    /// The startup error if other machines can reach the Orleans ports without TLS and <see cref="AllowInsecure"/> is
+    /// not set. Otherwise, null. A new cluster instead protects the ports with <see cref="AutomaticOrleansTlsSetup"/>.
     /// </summary>
-    public string? OpenPortWarning { get; init; }
+    public string? OpenPortProblem { get; init; }
 
     /// <summary>Notes to log for the operator at startup.</summary>
     public IReadOnlyList<string> Notes { get; init; } = [];

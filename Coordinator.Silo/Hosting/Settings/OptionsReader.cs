@@ -39,7 +39,7 @@ internal static class OptionsReader
             : options with
             {
                 Unused = [.. settings.Unused, .. UnusedSettingsDetector.Find((IConfigurationRoot)configuration, Definitions().Keys)],
-                OpenPortWarning = FindOpenPortWarning(options),
+                OpenPortProblem = FindOpenPortProblem(options),
                 Notes = settings.Notes,
             };
     }
@@ -293,18 +293,17 @@ internal static class OptionsReader
         if (orleans is { Tls: not OrleansTlsMode.None, CertificateNames.Count: 0, CertificateAuthority: { } authority }
             && !OrleansTlsConfigurator.IsDedicatedAuthority(authority))
         {
-            settings.AddNote(
-                $"Anyone with a server certificate from an authority in {authority} is accepted as a cluster member with full permissions. "
-                + $"If the authority also signs other certificates, set Coordinator:Orleans:CertificateNames to a "
-                + $"name that only this cluster's certificates have.");
+            settings.AddProblem(
+                $"Anyone with a server certificate from an authority in {authority} could join the cluster with full permissions. "
+                + "Set Coordinator:Orleans:CertificateNames to the names in the certificates of this cluster's servers and Orleans clients.");
         }
     }
 
     /// <summary>
-    /// Returns a warning if the silo looks private but its Orleans ports are open to other machines. A silo looks
+    /// Returns a problem if the silo looks private but its Orleans ports are open to other machines. A silo looks
     /// private if it serves clients only on loopback and requires no authentication.
     /// </summary>
-    private static string? FindOpenPortWarning(CoordinatorOptions options) =>
+    private static string? FindOpenPortProblem(CoordinatorOptions options) =>
         options is { Orleans: { } orleans, AllowInsecure: false, RequireAuthentication: false } && IPAddress.IsLoopback(options.Listen.Address)
             && IsOpenToNetwork(options, orleans)
             ? DescribeOpenPort(options, orleans) + HowToClosePort

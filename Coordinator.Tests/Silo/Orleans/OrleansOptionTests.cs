@@ -63,20 +63,20 @@ public sealed class OrleansOptionTests
     }
 
     [Fact]
-    public async Task A_silo_with_a_non_loopback_Orleans_endpoint_can_create_a_cluster_but_gets_a_warning()
+    public async Task A_silo_with_a_non_loopback_Orleans_endpoint_can_create_a_cluster_that_must_protect_its_ports()
     {
         string folder = Path.Combine(Path.GetTempPath(), $"coordinator-{Guid.NewGuid():N}");
         CoordinatorOptions options = Read(("Coordinator:DataFolder", folder), ("Coordinator:Orleans:Endpoint", "10.0.0.1"));
         await BootstrapSettingsCheck.CheckAsync(options);
-        Assert.Contains("10.0.0.1", options.OpenPortWarning, StringComparison.Ordinal);
-        Assert.Null(Read(("Coordinator:Orleans:Endpoint", "127.0.0.1")).OpenPortWarning);
+        Assert.Contains("10.0.0.1", options.OpenPortProblem, StringComparison.Ordinal);
+        Assert.Null(Read(("Coordinator:Orleans:Endpoint", "127.0.0.1")).OpenPortProblem);
         Assert.Contains("10.0.0.1", Assert.Single(
             Read(("Coordinator:Orleans:Endpoint", "10.0.0.1"), ("Coordinator:AllowInsecure", "true")).Notes), StringComparison.Ordinal);
         Assert.Empty(Read(("Coordinator:Orleans:Endpoint", "127.0.0.1")).Notes);
     }
 
     [Fact]
-    public async Task A_shared_certificate_authority_without_certificate_names_produces_a_warning()
+    public async Task A_shared_certificate_authority_without_certificate_names_is_rejected()
     {
         string folder = Directory.CreateTempSubdirectory("coordinator-").FullName;
         try
@@ -89,7 +89,8 @@ public sealed class OrleansOptionTests
 
             Assert.Empty(Read(secured).Notes);
             (string, string)[] ofCorporation = [.. secured, ("Coordinator:Orleans:CertificateAuthority", shared)];
-            Assert.Contains("Coordinator:Orleans:CertificateNames", Assert.Single(Read(ofCorporation).Notes), StringComparison.Ordinal);
+            StartupException rejected = Assert.Throws<StartupException>(() => Read(ofCorporation));
+            Assert.Contains("Coordinator:Orleans:CertificateNames", rejected.Message, StringComparison.Ordinal);
             CoordinatorOptions named = Read([.. ofCorporation, ("Coordinator:Orleans:CertificateNames", "silos.example, 10.0.0.1")]);
             Assert.Empty(named.Notes);
             Assert.Equal(["silos.example", "10.0.0.1"], named.Orleans!.CertificateNames);
