@@ -69,6 +69,19 @@ public sealed class HttpGuardTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.OK, (await SendFromAsync("GET", "/v1/status", origin)).Status);
     }
 
+    [Theory]
+    [InlineData("same-origin", HttpStatusCode.OK)]
+    [InlineData("same-site", HttpStatusCode.Forbidden)]
+    [InlineData("cross-site", HttpStatusCode.Forbidden)]
+    public async Task Behind_a_proxy_that_terminates_TLS_only_the_own_page_can_make_changes(string site, HttpStatusCode expected)
+    {
+        HttpReply reply = await _silo.SendRawAsync(
+            $"PUT /v1/config/k HTTP/1.1\r\nHost: localhost\r\nOrigin: https://localhost\r\nSec-Fetch-Site: {site}\r\n"
+            + "Connection: close\r\nContent-Length: 0\r\n\r\n");
+
+        Assert.Equal(expected, reply.Status);
+    }
+
     [Fact]
     public async Task Pages_from_the_silos_own_origin_and_from_allowed_origins_can_make_changes()
     {

@@ -30,7 +30,7 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
             return new RequestRejection(ErrorCode.ForbiddenHost,
                 $"Host \"{request.Host.Value}\" is not allowed. Use the server's IP address, or add the name to AllowedHosts.");
         }
-        if (request.Headers.Origin.Count == 0 || !ChangesState(context) || IsOwnOrigin(request))
+        if (request.Headers.Origin.Count == 0 || !ChangesState(context) || IsOwnOrigin(request) || IsFromOwnPage(request))
             return null;
         logger.ForbiddenOrigin(request.Method, Printable(request.Headers.Origin.ToString()));
         return new RequestRejection(ErrorCode.ForbiddenOrigin,
@@ -68,6 +68,9 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
     private bool IsOwnOrigin(HttpRequest request) =>
         request.Headers.Origin is [{ } origin]
         && (origin.Equals($"{request.Scheme}://{request.Host.Value}", StringComparison.OrdinalIgnoreCase) || origins.Contains(origin));
+
+    // A proxy that terminates TLS changes the request's scheme. A page cannot set this header, which its browser adds.
+    private static bool IsFromOwnPage(HttpRequest request) => request.Headers["Sec-Fetch-Site"] == "same-origin";
 
     // A WebSocket handshake counts as changing state even though it is a GET (a CONNECT in HTTP/2), because browsers
     // let any web page open a WebSocket.
