@@ -72,7 +72,7 @@ internal sealed class InApplicationHttpEndpoint(
         };
     }
 
-    /// <summary>Returns the name of the strongest policy that the caller satisfies, or null for a mere reader.</summary>
+    /// <summary>Returns the strongest policy that the caller satisfies, or null for a mere reader.</summary>
     private async Task<string?> FindSatisfiedPolicyAsync(HttpContext context)
     {
         foreach (string? name in (string?[])[policies?.Write, policies?.Secrets])
