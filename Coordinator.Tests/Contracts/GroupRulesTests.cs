@@ -73,7 +73,8 @@ public sealed class GroupRulesTests
                     Command.OperationOneofCase.RaiseFeatureLevel, Command.OperationOneofCase.CheckState,
                     Command.OperationOneofCase.CompactConfig, Command.OperationOneofCase.PutAccessPolicy,
                     Command.OperationOneofCase.CreateAccessToken, Command.OperationOneofCase.EndAccessToken,
-                    Command.OperationOneofCase.EndHoldBack, Command.OperationOneofCase.ExpireSession, Command.OperationOneofCase.ReportClocks])
+                    Command.OperationOneofCase.EndHoldBack, Command.OperationOneofCase.ExpireSession, Command.OperationOneofCase.ReportClocks,
+                    Command.OperationOneofCase.ReportDatabaseRuns])
                 .Distinct().Order(),
             Enum.GetValues<Command.OperationOneofCase>().Order());
     }

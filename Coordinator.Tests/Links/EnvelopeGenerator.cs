@@ -22,6 +22,7 @@ internal static class EnvelopeGenerator
         CommitIndex = Number(random),
         CommitTerm = new Term(Number(random)),
         PromisedWriteSeq = Number(random),
+        DatabaseRun = (ulong)Number(random),
         AtRest = random.Next(2) == 0,
         ClockUs = Number(random),
         StorageAnswer = type == MessageType.StorageAnswer

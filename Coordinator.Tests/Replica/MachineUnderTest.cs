@@ -65,10 +65,15 @@ internal sealed class MachineUnderTest
     /// </summary>
     public Dictionary<PeerId, PeerReport> Reports { get; } = [];
 
+    /// <summary>The run of its database that each other peer reports.</summary>
+    public Dictionary<PeerId, ulong> DatabaseRuns { get; } = [];
+
     /// <summary>The messages sent to other peers since the test last cleared the list.</summary>
     public List<Envelope> Sent { get; } = [];
 
     public List<(CommandTicket Ticket, CommandAnswer Response)> Completed { get; } = [];
+
+    public List<(QueryTicket Ticket, QueryAnswer Response)> Answered { get; } = [];
 
     public List<ReplicaWarning> Warnings { get; } = [];
 
@@ -106,6 +111,7 @@ internal sealed class MachineUnderTest
         Effects = effects;
         Sent.AddRange(effects.Send);
         Completed.AddRange(effects.Completed);
+        Answered.AddRange(effects.Answered);
         Warnings.AddRange(effects.Warnings);
         Write = effects.Persist ?? Write;
         Written.AddRange(effects.Persist?.Entries ?? []);
@@ -148,7 +154,10 @@ internal sealed class MachineUnderTest
 
     public Envelope From(Message message) => new(
         0, message.From, StorageIdOf(message.From), 1, Self, Machine.GetStatus().Epoch,
-        ReportOf(message.From), message with { To = Self });
+        ReportOf(message.From), message with { To = Self })
+    {
+        DatabaseRun = DatabaseRuns.GetValueOrDefault(message.From),
+    };
 
     /// <summary>Elects this peer with the vote of <paramref name="voter"/>. Pass 0 if its own vote is enough.</summary>
     public void Elect(long voter)

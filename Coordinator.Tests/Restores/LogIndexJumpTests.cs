@@ -30,9 +30,10 @@ public sealed class LogIndexJumpTests
     }
 
     [Fact]
-    public void There_is_no_jump_before_the_upgrade_in_a_larger_group_or_with_a_wrong_clock()
+    public void There_is_no_jump_at_other_levels_in_a_larger_group_or_with_a_wrong_clock()
     {
         Assert.Null(LogIndexJump.Plan(Peer(level: FeatureLevels.IndexJumps - 1), Start.AddHours(1)));
+        Assert.Null(LogIndexJump.Plan(Peer(level: FeatureLevels.ReplicatedJumps), Start.AddHours(1)));
         Assert.Null(LogIndexJump.Plan(Peer(peers: 3), Start.AddHours(1)));
         Assert.Null(LogIndexJump.Plan(Peer(), Start.AddHours(-1)));
         Assert.Null(LogIndexJump.Plan(Peer(), Start.AddYears(300)));
@@ -51,7 +52,7 @@ public sealed class LogIndexJumpTests
         static long IndexAfter(int minutes) => DataLossRecovery.Create([Peer()], isUpgrade: false, Start.AddMinutes(minutes)).Peers[0].SnapshotIndex;
     }
 
-    private static LoadedPeer Peer(int level = FeatureLevels.Known, int peers = 1)
+    private static LoadedPeer Peer(int level = FeatureLevels.ReplicatedJumps - 1, int peers = 1)
     {
         Grains.Storage.NewPeer created =
             GroupBootstrapper.Create(1, _ => GroupBootstrapper.LocationsIn("silo", peers), StateSettings.Default, Start, restore: null).Peers[0];

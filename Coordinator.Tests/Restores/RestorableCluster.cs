@@ -43,6 +43,22 @@ internal sealed class RestorableCluster(PostgresServer server, RestoreHost host)
 
     public void LoseFolders() => _folders++;
 
+    public void BackUpFolders()
+    {
+        foreach (string file in Directory.GetFiles(Folder, "*", SearchOption.AllDirectories))
+        {
+            string copy = Path.Combine(Folder + ".backup", Path.GetRelativePath(Folder, file));
+            Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
+            File.Copy(file, copy);
+        }
+    }
+
+    public void RestoreFolders()
+    {
+        Directory.Delete(Folder, recursive: true);
+        Directory.Move(Folder + ".backup", Folder);
+    }
+
     /// <returns>Whether the cluster serves requests. Otherwise, all of its peers are quarantined.</returns>
     public async Task<bool> StartAsync()
     {

@@ -60,7 +60,7 @@ internal sealed class RestoreHistory(PostgresServer server, RestorableCluster cl
 
         Result result = await cluster.StartAsync() ? await ProbeAsync() : Result.IsQuarantined;
         Assert.Equal(Expect(happening, keepsFolders), result);
-        if (result == Result.IsQuarantined || (result == Result.HasSecondHolder && !cluster.IsSinglePeer))
+        if (result == Result.IsQuarantined)
             return false;
         await GrantAsync();
         return true;
@@ -139,7 +139,7 @@ internal sealed class RestoreHistory(PostgresServer server, RestorableCluster cl
         if (second.Outcome == Outcome.NotAcquired)
             return Result.Continues;
         Assert.Equal((ErrorCode.Ok, Outcome.Granted), (second.Error, second.Outcome));
-        Assert.True(second.Token > _token || !cluster.IsSinglePeer, $"Token {second.Token} follows token {_token}.");
+        Assert.True(second.Token > _token, $"Token {second.Token} follows token {_token}.");
         return Result.HasSecondHolder;
     }
 

@@ -21,7 +21,7 @@ internal static class ConfigRevisionChecker
             new Query { ListConfig = new ListConfig { Prefix = prefix, Revision = revision } });
         QueryAnswer one = group.State.Query(new Query { GetConfig = new GetConfig { Key = "b/c", Revision = revision } });
         ErrorCode error = revision > model.Revision ? ErrorCode.RevisionInFuture
-            : revision < model.Compacted ? ErrorCode.Compacted
+            : revision < model.Compacted || model.IsSkipped(revision) ? ErrorCode.Compacted
             : ErrorCode.Ok;
         Assert.Equal(error, response.Error);
         if (error != ErrorCode.Ok)
@@ -50,9 +50,10 @@ internal static class ConfigRevisionChecker
         do
         {
             ConfigEventPage page = group.State.ReadEvents(key, isPrefix, next, random.Next(300), withPrevious);
-            if (next <= model.Compacted || next > model.Revision + 1)
+            bool isCompacted = next <= model.Compacted || (model.IsSkipped(next - 1) && model.IsSkipped(next));
+            if (isCompacted || next > model.Revision + 1)
             {
-                Assert.Equal(next <= model.Compacted ? ErrorCode.Compacted : ErrorCode.RevisionInFuture, page.Error);
+                Assert.Equal(isCompacted ? ErrorCode.Compacted : ErrorCode.RevisionInFuture, page.Error);
                 return;
             }
             Assert.Equal(ErrorCode.Ok, page.Error);

@@ -42,6 +42,8 @@ internal sealed class GuaranteeObserver
     /// <summary>How often each kind of grant and each error was observed.</summary>
     public IReadOnlyDictionary<string, int> Seen => _seen;
 
+    public void SeeJump(long revision) => _revision = revision;
+
     public void See(long index, long stamp, Command command, ApplyResult applied, ApplyEffects effects)
     {
         _index = index;

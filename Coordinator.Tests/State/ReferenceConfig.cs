@@ -11,7 +11,7 @@ internal sealed record ModelRecord(ByteString Value, string Type, long Version, 
 /// </summary>
 internal sealed class ReferenceConfig(StateSettings settings)
 {
-    private readonly Dictionary<long, (SortedDictionary<string, ModelRecord> Map, long LogTime)> _revisions = new()
+    private readonly SortedList<long, (SortedDictionary<string, ModelRecord> Map, long LogTime)> _revisions = new()
     {
         [0] = (NewMap(), 0),
     };
@@ -26,6 +26,14 @@ internal sealed class ReferenceConfig(StateSettings settings)
     public List<ConfigOperationResult> Operations { get; } = [];
 
     public SortedDictionary<string, ModelRecord> At(long revision) => _revisions[revision].Map;
+
+    public bool IsSkipped(long revision) => revision > 0 && revision < Revision && !_revisions.ContainsKey(revision);
+
+    public void Jump(long target)
+    {
+        _revisions[target] = _revisions[Revision];
+        Revision = target;
+    }
 
     public ComparedResult Execute(Command command, long session, long logTime) => command.OperationCase switch
     {
@@ -52,17 +60,21 @@ internal sealed class ReferenceConfig(StateSettings settings)
 
     public void Tidy(long logTime)
     {
-        while (Compacted < Revision && (Revision - Compacted > settings.HistoryRevisions
-            || logTime - _revisions[Compacted + 1].LogTime > settings.HistoryAgeUs
-            || Enumerable.Range((int)Compacted + 1, (int)(Revision - Compacted)).Sum(r => BytesOf(r)) > settings.HistoryBytes))
+        Compacted = Math.Max(Compacted, _revisions.Keys[Math.Max(0, _revisions.Count - 1 - settings.HistoryRevisions)]);
+        var kept = new Queue<(long Revision, long Bytes)>(
+            _revisions.Keys.Where(revision => revision > Compacted).Select(revision => (revision, BytesOf(revision))).Where(one => one.Item2 > 0));
+        while (kept.Count > 0
+            && (logTime - _revisions[kept.Peek().Revision].LogTime > settings.HistoryAgeUs || kept.Sum(one => one.Bytes) > settings.HistoryBytes))
         {
-            Compacted++;
+            Compacted = kept.Dequeue().Revision;
         }
     }
 
     /// <summary>Returns the changes of a revision by key, computed as the difference between two maps.</summary>
     public IEnumerable<(string Key, ModelRecord? Before, ModelRecord? After)> ChangesAt(long revision)
     {
+        if (IsSkipped(revision) || IsSkipped(revision - 1))
+            return [];
         SortedDictionary<string, ModelRecord> before = At(revision - 1), after = At(revision);
         return before.Keys.Union(after.Keys).Order(StringComparer.Ordinal)
             .Select(key => (key, before.GetValueOrDefault(key), after.GetValueOrDefault(key)))
@@ -142,7 +154,7 @@ internal sealed class ReferenceConfig(StateSettings settings)
             return ComparedResult.Rejected(ErrorCode.RevisionInFuture);
         if (revision <= Compacted)
             return ComparedResult.Rejected(ErrorCode.Compacted);
-        Compacted = revision;
+        Compacted = _revisions.Keys.First(next => next >= revision);
         return new ComparedResult(ErrorCode.Ok, Outcome.Done, Revision: Revision);
     }
 
@@ -150,7 +162,7 @@ internal sealed class ReferenceConfig(StateSettings settings)
     {
         if (rollBack.Revision > Revision)
             return ComparedResult.Rejected(ErrorCode.RevisionInFuture);
-        if (rollBack.Revision < Compacted)
+        if (rollBack.Revision < Compacted || IsSkipped(rollBack.Revision))
             return ComparedResult.Rejected(ErrorCode.Compacted);
         SortedDictionary<string, ModelRecord> map = Present(), then = At(rollBack.Revision);
         foreach (string key in map.Keys.Union(then.Keys).Where(k => k.StartsWith(rollBack.Prefix, StringComparison.Ordinal)).ToArray())

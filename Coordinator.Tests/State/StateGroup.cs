@@ -28,7 +28,7 @@ internal sealed class StateGroup(CoordinationState state)
 
     public ApplyEffects Effects { get; } = new();
 
-    public long LastIndex => State.AppliedIndex;
+    public long LastIndex => State.PublicIndex;
 
     public static GroupMembership Membership() => new()
     {
@@ -51,6 +51,19 @@ internal sealed class StateGroup(CoordinationState state)
     }
 
     /// <summary>Applies a membership change entry as a leader would propose it.</summary>
+    /// <summary>Reports the runs of the databases of peers 1, 2 and so on. A run of 0 is omitted.</summary>
+    public void ReportRuns(long clockUs, bool startsTerm, params ulong[] runs) => Apply(RunsCommand(clockUs, startsTerm, runs));
+
+    public static Command RunsCommand(long clockUs, bool startsTerm, params ulong[] runs) => new()
+    {
+        ReportDatabaseRuns = new ReportDatabaseRuns
+        {
+            UnixUs = clockUs,
+            StartsTerm = startsTerm,
+            Runs = { runs.Select((run, i) => new PeerDatabaseRun { PeerId = i + 1, Run = run }).Where(peer => peer.Run != 0) },
+        },
+    };
+
     public ApplyResult ChangePeers(params PeerChange[] changes)
     {
         var command = new Command { ChangePeers = new ChangePeers { Changes = { changes } } };

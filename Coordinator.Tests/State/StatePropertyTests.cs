@@ -66,6 +66,15 @@ public sealed class StatePropertyTests
         return seen;
     }
 
+    private static void Jump(StateGroup[] replicas, ReferenceModel model, GuaranteeObserver observer, long target)
+    {
+        Array.ForEach(replicas, replica => replica.ReportRuns(target, startsTerm: true, (ulong)target));
+        model.Config.Jump(target);
+        observer.SeeJump(target);
+        model.Apply(target, stamp: 0, new Command { AdvanceTime = new AdvanceTime() });
+        Assert.All(replicas, replica => Assert.Equal((target, target), (replica.LastIndex, replica.State.Revision)));
+    }
+
     private static IReadOnlyDictionary<string, int> Run(int seed)
     {
         var random = new Random(seed);
@@ -73,9 +82,15 @@ public sealed class StatePropertyTests
         var model = new ReferenceModel(group.State.Settings);
         var source = new CommandGenerator(random);
         var observer = new GuaranteeObserver();
+        bool hasJumps = seed % 3 == 0;
+        if (hasJumps)
+            group.ReportRuns(clockUs: 1, startsTerm: true, ulong.MaxValue);
         StateGroup copy = group.Copy();
         for (int step = 0; step < Steps; step++)
         {
+            if (hasJumps && random.Next(20) == 0)
+                Jump([group, copy], model, observer, group.LastIndex + random.Next(2, 6));
+
             Command command = source.Next(group.State.LogTimeUs, group.State.Revision);
             long stamp = source.Stamp(group.State.LogTimeUs);
 

@@ -79,6 +79,10 @@ public sealed class SnapshotCompressionTests(PostgresServer server) : StorageTes
     {
         NewPeer created = GroupBootstrapper.Create(
             1, _ => GroupBootstrapper.LocationsIn("silo", 1), StateSettings.Default, DateTimeOffset.UtcNow.AddHours(-1), restore: null).Peers[0];
+        CoordinationState former = CoordinationState.Create(
+            StateSettings.Default, CoordinationState.ReadMembership(created.SnapshotData), created.SnapshotIndex, created.SnapshotTerm,
+            featureLevel: FeatureLevels.ReplicatedJumps - 1);
+        created = created with { SnapshotData = former.Freeze().Serialize() };
         PeerDatabase database = await OpenAsync();
         await database.BootstrapAsync(Guid.NewGuid(), 1, [created], default);
         LoadedPeer empty = Activated(await database.ActivateAsync(created.Key, "test", default));

@@ -63,7 +63,7 @@ internal static partial class CommandRules
             Command.OperationOneofCase.RollBackConfig => CheckRollBack(command.RollBackConfig),
             Command.OperationOneofCase.ChangePeers => OutsideSession(command) ?? CheckPeers(command.ChangePeers),
             Command.OperationOneofCase.RaiseFeatureLevel => OutsideSession(command) ?? CheckRaise(command.RaiseFeatureLevel),
-            Command.OperationOneofCase.EndHoldBack => OutsideSession(command),
+            Command.OperationOneofCase.EndHoldBack or Command.OperationOneofCase.ReportDatabaseRuns => OutsideSession(command),
             Command.OperationOneofCase.ReportClocks => OutsideSession(command)
                 ?? (command.ReportClocks is { MonotonicUs: >= 0, HostUnixUs: >= 0, DatabaseUnixUs: >= 0 } ? null : Invalid("A time is negative.")),
             Command.OperationOneofCase.CheckState => OutsideSession(command) ?? CheckCheck(command.CheckState),
@@ -102,6 +102,7 @@ internal static partial class CommandRules
         command.OperationCase is Command.OperationOneofCase.KeepAlive or Command.OperationOneofCase.AdvanceTime
             or Command.OperationOneofCase.ChangePeers or Command.OperationOneofCase.ExpireSession
             or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.CheckState or Command.OperationOneofCase.ReportClocks
+            or Command.OperationOneofCase.ReportDatabaseRuns
             ? Invalid($"Clients cannot send {command.OperationCase} commands.")
             : Check(command) ?? CheckAnsweredBelow(command) ?? AccessRules.CheckTimes(command.CreateAccessToken);
 

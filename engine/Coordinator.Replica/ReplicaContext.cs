@@ -50,7 +50,7 @@ internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, Coordi
     {
         Group = Key.Group,
         Term = Raft.Term.Value,
-        Index = State.AppliedIndex,
+        Index = State.PublicIndex,
         Revision = State.Revision,
     };
 

@@ -37,6 +37,7 @@ internal sealed class ReplicaMachine
     private readonly CommandResponder _commands;
     private readonly LockCommandBatcher _lockBatcher;
     private readonly CommandProposer _proposer;
+    private readonly DatabaseRunReporter _databaseRuns;
     private readonly MemoryLimitChecker _memory;
     private readonly FeatureLevelUpgrader _levelUpgrader;
     private readonly ReadResponder _reads;
@@ -97,6 +98,7 @@ internal sealed class ReplicaMachine
         _memory = new MemoryLimitChecker(_replica);
         _proposer = new CommandProposer(
             _replica, _time, _commands, new CommandPreconditionChecker(_replica, _commands, _memory), _transfer, peerChanges, _levelUpgrader, _lockBatcher);
+        _databaseRuns = new DatabaseRunReporter(_replica, _peers, _time);
         _watches = new WatchResponder(_replica, rounds, _quiescence, _time);
         _reads = new ReadResponder(_replica, rounds, _ownership, _time, _snapshots, _watches);
         _service = new ReplicaAvailabilityController(_replica, _quiescence, _time, _rollbackDetector, _commands, _proposer, _reads, _watches);
@@ -247,6 +249,7 @@ internal sealed class ReplicaMachine
         State.Revision, State.SessionCount, IsServing, _replica.Writes.StoredCommitIndex, State.Membership,
         _applier.MembershipIndex, State.FeatureLevel, _divergence.IsDisputed, Detail)
     {
+        IndexOffset = State.IndexOffset,
         Holdings = State.HoldingCount,
         Waiters = State.WaitingCount,
         Jobs = State.Jobs.ByName.Count,
@@ -690,6 +693,7 @@ internal sealed class ReplicaMachine
             () => _snapshots.ToSend(_applier.MembershipIndex));
         _ownership.Reset();
         _peers.ForgetTimes();
+        _databaseRuns.Activated();
     }
 
     // A quiesced (idle) leader receives no responses from its followers. Such a leader still counts as serving, because
@@ -708,6 +712,7 @@ internal sealed class ReplicaMachine
 
     private void BeginRequests()
     {
+        _databaseRuns.ProposeIfDue();
         if (_gate.IsClosed)
         {
             _proposer.ProposeOnlyKeepAlives();
@@ -850,6 +855,7 @@ internal sealed class ReplicaMachine
         _time.Start();
         _reads.Restart();
         _proposer.Restart();
+        _databaseRuns.Restart();
         _divergence.Restart();
         _snapshots.ForgetSent();
         _warnings.Reset();

@@ -79,6 +79,9 @@ internal sealed record ReplicaStatus(
     /// <summary>Whether the replica has stopped because a newer activation has taken over its peer.</summary>
     internal bool IsReplaced { get; init; }
 
+    /// <inheritdoc cref="CoordinationState.IndexOffset"/>
+    internal long IndexOffset { get; init; }
+
     /// <summary>The number of current grants of locks, semaphores, elections and leases.</summary>
     public int Holdings { get; init; }
 

@@ -44,6 +44,7 @@ public sealed class WireBadInputTests : IAsyncLifetime
         new() { ChangeJob = new ChangeJob { Name = "a" } },
         new() { SessionId = 7, EndHoldBack = new EndHoldBack() },
         new() { ReportClocks = new ReportClocks() },
+        new() { ReportDatabaseRuns = new ReportDatabaseRuns() },
         new() { ExpireSession = new ExpireSession { Nonce = ByteString.CopyFrom(new byte[CommandRules.NonceBytes]) } },
     ];
 

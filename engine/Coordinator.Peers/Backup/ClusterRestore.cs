@@ -82,7 +82,7 @@ public sealed record ClusterRestore
             + $"would start at {MicrosecondsOf(now)}. Fencing tokens issued after the files were written could be issued again. "
             + $"Correct the clock if it is behind. Otherwise, set --floor above the highest token that any guarded resource has seen.");
 
-    private long HighestInFiles => Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
+    private long HighestInFiles => Files.Max(file => Math.Max(file.State.PublicIndex, file.Header.Revision));
 
     private static long MicrosecondsOf(DateTimeOffset now) => now.ToUnixTimeMilliseconds() * 1000;
 
@@ -124,9 +124,9 @@ public sealed record ClusterRestore
     private string? GetMismatch(SnapshotFile file)
     {
         var longest = TimeSpan.FromMicroseconds(StateContents.Of(file.State).LongestHoldUs);
-        if (Math.Max(file.Header.Index, file.Header.Revision) >= RestoredState.StartMax)
+        if (Math.Max(file.State.PublicIndex, file.Header.Revision) >= RestoredState.StartMax)
         {
-            return $"index {file.Header.Index} or revision {file.Header.Revision} of group {file.Header.Group} "
+            return $"index {file.State.PublicIndex} or revision {file.Header.Revision} of group {file.Header.Group} "
                 + "is too high for a restored group to start above it";
         }
 

@@ -57,14 +57,14 @@ internal static class EnvelopeCodec
             PurgedIndex = envelope.Report.PurgedIndex,
             AtRest = envelope.AtRest,
             StorageSeen = envelope.StorageAnswer is { } response ? ToWire(response) : null,
-            Message = ToWire(envelope.Message, envelope.ClockUs, withSnapshotData),
+            Message = ToWire(envelope.Message, envelope.ClockUs, envelope.DatabaseRun, withSnapshotData),
         };
     }
 
     /// <summary>Converts an envelope from its wire form, or returns <see langword="null"/> if it is invalid.</summary>
     public static Envelope? FromWire(PeerEnvelope wire, out string? problem) => PeerEnvelopeReader.Read(wire, out problem);
 
-    private static PeerMessage ToWire(Message message, long clockUs, bool withSnapshotData)
+    private static PeerMessage ToWire(Message message, long clockUs, ulong databaseRun, bool withSnapshotData)
     {
         PeerMessage wire = new()
         {
@@ -80,6 +80,7 @@ internal static class EnvelopeCodec
             RejectHint = message.RejectHint,
             Context = UnsafeByteOperations.UnsafeWrap(message.Context),
             ClockUs = clockUs,
+            DatabaseRun = databaseRun,
             Snapshot = message.Snapshot is { } snapshot ? ToWire(snapshot, withSnapshotData) : null,
         };
         foreach (Entry entry in message.Entries)

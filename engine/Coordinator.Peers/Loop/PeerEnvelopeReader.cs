@@ -25,6 +25,7 @@ internal static class PeerEnvelopeReader
             CommitIndex = wire.CommitIndex,
             CommitTerm = new Term(wire.CommitTerm),
             PromisedWriteSeq = wire.PromisedWriteSeq,
+            DatabaseRun = wire.Message.DatabaseRun,
             AtRest = wire.AtRest,
             ClockUs = wire.Message.ClockUs,
             StorageAnswer = wire.StorageSeen is { } seen ? Read(seen) : null,

@@ -9,6 +9,9 @@ namespace Coordinator.Grains;
 internal sealed record GroupStatus(
     int Group, long LeaderId, long Term, long CommitIndex, long Revision, int Sessions, IReadOnlyList<PeerStatus> Peers)
 {
+    /// <summary>The highest applied index in the form that callers see, which includes the jumps.</summary>
+    internal long PublicIndex { get; init; } = CommitIndex;
+
     /// <summary>The number of servers, machines or databases that can fail now without stopping the service.</summary>
     public int FailuresTolerated { get; init; }
 

@@ -64,6 +64,7 @@ internal static class GroupStatusBuilder
             view.Group, view.Leader.Value, view.Term, view.CommitIndex, view.Local?.Revision ?? 0,
             view.Local?.Sessions ?? 0, [.. members.Concat(more).OrderBy(peer => peer.PeerId)])
         {
+            PublicIndex = view.Facts.Select(fact => fact.AppliedIndex + fact.IndexOffset).DefaultIfEmpty().Max(),
             Voters = voters,
             VotersCaughtUp = caughtUp,
             Upgrade = view.FeatureLevel == 0

@@ -27,6 +27,7 @@ internal static class PeerStatusMapper
             State = reported.State,
             Serves = status.IsReady,
             AppliedIndex = reported.AppliedIndex,
+            IndexOffset = status.IndexOffset,
             LastIndex = reported.LastIndex,
             CommitIndex = reported.CommitIndex,
             SnapshotIndex = reported.SnapshotIndex,

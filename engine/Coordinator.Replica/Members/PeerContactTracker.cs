@@ -16,6 +16,9 @@ internal sealed class PeerContactTracker(ReplicaContext replica, StateHashCheckT
 
     public long LeadersCommitIndex { get; private set; }
 
+    /// <summary>The database run in each peer's last message of a then current term, with that term.</summary>
+    public Dictionary<PeerId, (Term Term, ulong Run)> DatabaseRuns { get; } = [];
+
     public MessageAdmissionResult Evaluate(Envelope envelope) => _activations.Evaluate(envelope, replica.State.Membership);
 
     /// <summary>Returns the latest known epoch of a peer, or 0 if none is known.</summary>
@@ -38,6 +41,7 @@ internal sealed class PeerContactTracker(ReplicaContext replica, StateHashCheckT
     {
         _lastContactUs[envelope.From] = replica.NowUs;
         _unheardSinceElection.Remove(envelope.From);
+        DatabaseRuns[envelope.From] = (envelope.Message.Term, envelope.DatabaseRun);
         if (envelope.From == replica.Raft.Leader)
             LeadersCommitIndex = envelope.CommitIndex;
     }

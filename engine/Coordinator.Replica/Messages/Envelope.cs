@@ -56,6 +56,9 @@ internal sealed record Envelope(
     /// </summary>
     public long ClockUs { get; init; }
 
+    /// <inheritdoc cref="Storage.LoadedPeer.DatabaseRun"/>
+    public ulong DatabaseRun { get; init; }
+
     /// <summary>
     /// A hint for the sender's host that another message of the same type will follow soon and supersede this one.
     /// </summary>

@@ -16,6 +16,7 @@ internal sealed class EnvelopeFactory(ReplicaContext replica, PeerContactTracker
         CommitIndex = replica.Raft.CommitIndex,
         CommitTerm = replica.Raft.TermAt(replica.Raft.CommitIndex) ?? Term.Zero,
         ClockUs = time.ClockReadingFor(message),
+        DatabaseRun = replica.Stored.DatabaseRun,
     };
 
     /// <summary>

@@ -88,7 +88,7 @@ internal sealed class ReadResponder(
         rounds.TakeServable(replica.State.AppliedIndex, _taken);
         foreach (ReadTicket ticket in _taken)
         {
-            if (SeenIndexOf(ticket) > replica.State.AppliedIndex || replica.State.Skipped.Contains(SeenIndexOf(ticket)))
+            if (SeenIndexOf(ticket) > replica.State.PublicIndex || replica.State.Skipped.Contains(SeenIndexOf(ticket)))
                 RejectRolledBack(ticket);
             else if (ticket is WatchTicket watch)
                 watches.ServeAfterRound(watch);
@@ -112,7 +112,11 @@ internal sealed class ReadResponder(
                 continue;
             }
 
-            Respond(_behind[i]);
+            if (replica.State.Skipped.Contains(_behind[i].Query.SeenIndex))
+                RejectRolledBack(_behind[i]);
+            else
+                Respond(_behind[i]);
+
             _behind.RemoveAt(i);
         }
     }
@@ -185,7 +189,7 @@ internal sealed class ReadResponder(
             Reject(ticket, ErrorCode.ReplicaBehind);
     }
 
-    private bool IsBehind(Query query) => query.SeenIndex > replica.State.AppliedIndex || RevisionOf(query) > replica.State.Revision;
+    private bool IsBehind(Query query) => query.SeenIndex > replica.State.PublicIndex || RevisionOf(query) > replica.State.Revision;
 
     /// <summary>
     /// Returns the revision that a query requests, or 0 if it reads the current state or is not a configuration query.

@@ -32,6 +32,9 @@ internal sealed record SavedState(
 
     public long Index { get => Snapshot.Index; init => Snapshot = Snapshot with { Index = value }; }
 
+    /// <inheritdoc cref="CoordinationState.IndexOffset"/>
+    public long IndexOffset { get; init; }
+
     public Term Term { get => Snapshot.Term; init => Snapshot = Snapshot with { Term = value }; }
 
     /// <summary>The snapshot in the format of <see cref="CoordinationState.WriteSnapshot"/>.</summary>
@@ -54,5 +57,8 @@ internal sealed record SavedState(
     }
 
     internal static SavedState Of(CoordinationState state, Snapshot snapshot) => new(
-        state.Membership.ClusterId, state.Membership.Group, state.Revision, state.LogTimeUs, state.FeatureLevel, snapshot);
+        state.Membership.ClusterId, state.Membership.Group, state.Revision, state.LogTimeUs, state.FeatureLevel, snapshot)
+    {
+        IndexOffset = state.IndexOffset,
+    };
 }

@@ -62,7 +62,7 @@ internal sealed partial class CoordinationState
 
         long reportedMs = ReportedUnixMs(command, unixMs);
         NoteTimeOfDay(reportedMs);
-        var context = new EntryApplyContext(index, LogTimeUs, effects)
+        var context = new EntryApplyContext(PublicIndex, LogTimeUs, effects)
         {
             Level = FeatureLevel,
             UnixMs = UnixMs,
@@ -323,6 +323,11 @@ internal sealed partial class CoordinationState
             case Command.OperationOneofCase.ReportClocks:
                 Holdings.CreditElapsedTime(command.ReportClocks, context.LogTimeUs);
                 return new ApplyResult(Nothing, 0);
+            case Command.OperationOneofCase.ReportDatabaseRuns:
+                if (DatabaseRuns.Record(command.ReportDatabaseRuns, Membership, Math.Max(PublicIndex, Revision)) is { } target)
+                    JumpTo(target);
+
+                return new ApplyResult(Nothing, 0);
             case Command.OperationOneofCase.ChangePeers:
                 return Reject(ErrorCode.PeerChangeRefused, "Peers can be changed only by a membership entry.");
             case var operation when ConfigCommands.Knows(operation):
@@ -330,6 +335,14 @@ internal sealed partial class CoordinationState
             default:
                 throw new InvalidOperationException($"The unknown operation {command.OperationCase} passed validation.");
         }
+    }
+
+    /// <summary>Gives the current entry a higher public index, and moves the revision there (safety rule 19).</summary>
+    private void JumpTo(long target)
+    {
+        Skipped.Add(PublicIndex - 1, target, holds: default);
+        IndexOffset = target - AppliedIndex;
+        Config.SkipTo(target);
     }
 
     /// <summary>
@@ -567,7 +580,7 @@ internal sealed partial class CoordinationState
 
         if (command.CompactConfig is { Key.Length: > 0 } erase && context.Level >= FeatureLevels.StoragePurges)
         {
-            ErasedIndex = context.Index;
+            ErasedIndex = AppliedIndex;
             Skipped.AddErasure(context.Index, new GracePeriod(erase.LockGraceUs, erase.LeaseGraceUs));
         }
 
@@ -607,7 +620,7 @@ internal sealed partial class CoordinationState
 
     private void HashEntry(long stampUs, Command? command, CommandResult result)
     {
-        _hash.Add(AppliedIndex);
+        _hash.Add(PublicIndex);
         _hash.Add(AppliedTerm.Value);
         _hash.Add(stampUs);
         if (command is not null)

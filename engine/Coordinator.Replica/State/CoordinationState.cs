@@ -94,7 +94,16 @@ internal sealed partial class CoordinationState
         return this;
     }
 
+    /// <summary>The Raft index of the last applied entry.</summary>
     public long AppliedIndex { get; private set; }
+
+    /// <summary>
+    /// The index of the last applied entry as callers see it. Fencing tokens, IDs and positions are such indexes.
+    /// </summary>
+    public long PublicIndex => AppliedIndex + IndexOffset;
+
+    /// <summary>The sum of all jumps of <see cref="PublicIndex"/> (safety rule 19).</summary>
+    internal long IndexOffset { get; set; }
 
     public Term AppliedTerm { get; private set; }
 
@@ -173,7 +182,9 @@ internal sealed partial class CoordinationState
 
     internal SkippedIndexes Skipped { get; } = new();
 
-    /// <summary>The index of the last erasure from <see cref="FeatureLevels.StoragePurges"/> on, or 0.</summary>
+    internal DatabaseRunTable DatabaseRuns { get; } = new();
+
+    /// <summary>The Raft index of the last erasure from <see cref="FeatureLevels.StoragePurges"/> on, or 0.</summary>
     internal long ErasedIndex { get; set; }
 
     private ConfigCommands ConfigCommands { get; }
@@ -183,7 +194,7 @@ internal sealed partial class CoordinationState
     internal void SkipTo(long index, GracePeriod holds)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(index, AppliedIndex);
-        Skipped.Add(AppliedIndex, index, holds);
+        Skipped.Add(PublicIndex, index + IndexOffset, holds);
         AppliedIndex = index;
     }
 

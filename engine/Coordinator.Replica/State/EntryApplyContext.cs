@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The context of the log entry that is being applied. The context contains the entry's index, the log time after the
-/// entry's timestamp is applied, and the object that collects the entry's side effects.
+/// The context of the log entry that is being applied. The context contains the entry's public index, the log time
+/// after the entry's timestamp is applied, and the object that collects the entry's side effects.
 /// </summary>
 internal readonly record struct EntryApplyContext(long Index, long LogTimeUs, ApplyEffects Effects)
 {

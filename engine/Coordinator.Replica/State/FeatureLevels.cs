@@ -225,6 +225,9 @@ internal static class FeatureLevels
     /// <summary>The level from which other users of a server's machine need a credential.</summary>
     internal const int LocalUserChecks = 16;
 
+    /// <summary>The level from which a log entry moves tokens and revisions up after a database has changed.</summary>
+    internal const int ReplicatedJumps = 16;
+
     /// <summary>
     /// The lowest level at which this version serves requests. Replicas still apply all lower levels, because an old
     /// log must replay to the same state.
@@ -254,6 +257,7 @@ internal static class FeatureLevels
         Command.OperationOneofCase.EndHoldBack => HoldBackEnds,
         Command.OperationOneofCase.ExpireSession => ExpiryOnExit,
         Command.OperationOneofCase.ReportClocks => GracePeriodCredit,
+        Command.OperationOneofCase.ReportDatabaseRuns => ReplicatedJumps,
         Command.OperationOneofCase.RequestHandOver => HandOverRequests,
         _ => First,
     };

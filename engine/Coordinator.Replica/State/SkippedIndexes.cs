@@ -1,6 +1,6 @@
 namespace Coordinator.Replica.State;
 
-/// <summary>The most recent ranges of log indexes that a single peer has skipped (safety rule 19).</summary>
+/// <summary>The most recent ranges of public indexes that the group has skipped (safety rule 19).</summary>
 /// <remarks>
 /// Invariant: this history has no entry inside a range. A caller that has seen such an index therefore saw it in a
 /// history that was rolled back (safety rule 23).

@@ -18,7 +18,7 @@ internal static class StateQueries
             {
                 Group = state.Membership.Group,
                 Term = state.AppliedTerm.Value,
-                Index = state.AppliedIndex,
+                Index = state.PublicIndex,
                 Revision = state.Revision,
             },
         };

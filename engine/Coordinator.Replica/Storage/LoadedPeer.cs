@@ -38,6 +38,28 @@ internal sealed record LoadedPeer(
     /// <summary>The start time of the PostgreSQL process from which the data was read.</summary>
     internal long DatabaseStart { get; init; }
 
+    /// <summary>The database's clock after the data was read, or 0 if the storage is not a database server.</summary>
+    internal long DatabaseUnixUs { get; init; }
+
+    /// <summary>
+    /// Identifies the run of the database server and the copy of the rows, or is 0 without a database server. Every
+    /// restore, failover and restart changes the value.
+    /// </summary>
+    internal ulong DatabaseRun
+    {
+        get
+        {
+            if (DatabaseUnixUs == 0)
+                return 0;
+
+            StateHash hash = new((ulong)DatabaseStart);
+            hash.Add(Moment.System);
+            hash.Add(Moment.Timeline);
+            hash.Add(Moment.Origin);
+            return Math.Max(1, hash.Value);
+        }
+    }
+
     /// <summary>
     /// A description of the damaged row and its problem, or <see langword="null"/> if the storage is intact.
     /// </summary>

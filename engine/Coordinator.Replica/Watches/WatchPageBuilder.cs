@@ -35,7 +35,7 @@ internal static class WatchPageBuilder
     {
         NextRevision = ticket.Watch.Config is null ? 0 : state.Revision + 1,
         NextAuditNumber = ticket.Watch.Audit is null ? 0 : state.Audit.NextNumber,
-        JobsIndex = ticket.Watch.Jobs is null ? 0 : state.AppliedIndex,
+        JobsIndex = ticket.Watch.Jobs is null ? 0 : state.PublicIndex,
         Session = FindChangedSession(state, ticket.Watch) is { } session ? Describe(session) : null,
     };
 
@@ -52,15 +52,7 @@ internal static class WatchPageBuilder
             ? state.ReadEvents(watch.Key, watch.IsPrefix, fromRevision, maxBytes, watch.WithPrevious)
             : ConfigEventPage.Of(state.Config, noted, fromRevision, maxBytes, watch.WithPrevious);
         if (read.Error != ErrorCode.Ok)
-        {
-            return new WatchPage
-            {
-                Error = read.Error,
-                Message = ErrorText.Of(read.Error),
-                NextRevision = fromRevision,
-                CompactedRevision = read.Error == ErrorCode.Compacted ? state.Config.History.CompactedRevision : 0,
-            };
-        }
+            return Reject(state.Config.History, read.Error, fromRevision);
 
         // If there are no events, respond only if the read stopped at its scan limit before reaching the current
         // revision. The empty batch then lets the watcher continue from that point.
@@ -73,6 +65,20 @@ internal static class WatchPageBuilder
             foreach (ConfigKeyChangeEvent change in revision.Events)
                 page.Events.Add(Describe(change, revision.Revision));
         }
+
+        return page;
+    }
+
+    private static WatchPage Reject(ConfigWatchBuffer history, ErrorCode error, long fromRevision)
+    {
+        var page = new WatchPage { Error = error, Message = ErrorText.Of(error), NextRevision = fromRevision };
+        if (error != ErrorCode.Compacted)
+            return page;
+
+        if (fromRevision <= history.CompactedRevision)
+            page.CompactedRevision = history.CompactedRevision;
+        else
+            (page.CompactedRevision, page.Message) = (history.Skipped.RoundUp(fromRevision), SkippedRevisions.Describe(fromRevision - 1));
 
         return page;
     }

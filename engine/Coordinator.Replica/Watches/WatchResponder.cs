@@ -131,17 +131,17 @@ internal sealed class WatchResponder(ReplicaContext replica, ReadIndexBatcher ro
     /// </remarks>
     private bool NeedsRound(Watch watch)
     {
-        if (watch.SeenIndex > replica.State.AppliedIndex)
+        if (watch.SeenIndex > replica.State.PublicIndex)
             return true;
         return watch.WatchCase switch
         {
             Watch.WatchOneofCase.Config => watch.Config.FromRevision == 0 || watch.Config.FromRevision > replica.State.Revision + 1,
             Watch.WatchOneofCase.Audit => watch.Audit.FromNumber > replica.State.Audit.NextNumber,
-            Watch.WatchOneofCase.Election => watch.Election.Seen is null || watch.Election.Seen.Token > replica.State.AppliedIndex,
+            Watch.WatchOneofCase.Election => watch.Election.Seen is null || watch.Election.Seen.Token > replica.State.PublicIndex,
             Watch.WatchOneofCase.Jobs =>
-                watch.Jobs.SeenIndex == 0 || Math.Max(watch.Jobs.SessionId, watch.Jobs.SeenIndex) > replica.State.AppliedIndex,
+                watch.Jobs.SeenIndex == 0 || Math.Max(watch.Jobs.SessionId, watch.Jobs.SeenIndex) > replica.State.PublicIndex,
             _ => watch.Session.SeenNotice == 0
-                || Math.Max(watch.Session.SessionId, watch.Session.SeenNotice) > replica.State.AppliedIndex,
+                || Math.Max(watch.Session.SessionId, watch.Session.SeenNotice) > replica.State.PublicIndex,
         };
     }
 

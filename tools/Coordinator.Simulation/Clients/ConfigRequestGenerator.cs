@@ -18,6 +18,9 @@ internal sealed class ConfigRequestGenerator(SimulatedWorld world, int client, P
     private readonly Dictionary<string, ConfigEntry> _known = new(StringComparer.Ordinal);
 
     private long _seenRevision;
+
+    /// <summary>The revisions that the client saw last before each jump, and first after it.</summary>
+    private readonly Stack<(long Last, long First)> _jumps = [];
     private long _lastValue;
 
     public string AnyKey() => random.Chance(0.7) ? $"{KeyPrefixes.Plain}{random.Below(world.Scenario.Names)}" : AnyTransactedKey();
@@ -100,11 +103,11 @@ internal sealed class ConfigRequestGenerator(SimulatedWorld world, int client, P
         return (query, isOfThePast);
     }
 
-    public void Note(CommandAnswer response) => _seenRevision = Math.Max(_seenRevision, response.Position.Revision);
+    public void Note(CommandAnswer response) => NoteRevision(response.Position.Revision);
 
     public void Note(Query query, QueryAnswer response)
     {
-        _seenRevision = Math.Max(_seenRevision, response.Position.Revision);
+        NoteRevision(response.Position.Revision);
         foreach (ConfigEntry entry in response.Entries)
             _known[entry.Key] = entry;
         if (query.GetConfig is { Revision: 0 } get && response.Error == ErrorCode.KeyNotFound)
@@ -115,7 +118,26 @@ internal sealed class ConfigRequestGenerator(SimulatedWorld world, int client, P
 
     private string AnySharedKey() => $"{KeyPrefixes.Shared}{random.Below(world.Scenario.Names + 2)}";
 
-    private long AnyRevision() => Math.Max(1, _seenRevision - random.Skewed(0, 40));
+    private void NoteRevision(long revision)
+    {
+        if (_seenRevision != 0 && revision > _seenRevision + 10_000)
+            _jumps.Push((_seenRevision, revision));
+        _seenRevision = Math.Max(_seenRevision, revision);
+    }
+
+    /// <summary>Returns a recent revision. Only a few of them lie in the range that a jump has skipped.</summary>
+    private long AnyRevision()
+    {
+        const long NearJump = 3;
+        long revision = _seenRevision - random.Skewed(0, 40);
+        foreach ((long last, long first) in _jumps)
+        {
+            if (revision < first - NearJump)
+                revision -= first - NearJump - last - 1;
+        }
+
+        return Math.Max(1, revision);
+    }
 
     private ByteString MakeValue() => ByteString.CopyFromUtf8($"{client}.{++_lastValue}.{new string('x', (int)random.Skewed(0, 300))}");
 

@@ -141,6 +141,7 @@ internal static class SimulatedWorldBuilder
     {
         var database = new SimulatedDatabase($"{world.Databases.Count + 1}", world.Events, random.Fork(), world.Trace, world.Coverage)
         {
+            UnixMs = () => world.UnixMs,
             Plants = world.Bug.Storage,
             OnWriteCommitted = world.Invariants.OnWriteCommitted,
             Rejecting = InvariantSet.Rejecting,

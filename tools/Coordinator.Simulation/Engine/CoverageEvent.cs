@@ -38,6 +38,7 @@ internal enum CoverageEvent
     // Branches of the replica
     LeaderElected,
     LeaderChanged,
+    IndexJumped,
     PeerAdded,
     PeerPromoted,
     PeerDemoted,

@@ -69,7 +69,7 @@ internal sealed class AcknowledgedReleasesTakeEffect(LockReferenceModel ledger, 
         _open.RemoveAll(release => release.Index <= entry.Index);
         if (entry.Command is not { SessionId: not 0, ReleaseLock: null } command)
             return;
-        Release? overtaken = _open.Find(release => release.Term == entry.Entry.Term.Value && release.LastIndex < entry.Index)
+        Release? overtaken = _open.Find(release => release.Term == entry.Entry.Term.Value && release.LastIndex < entry.Entry.Index)
             ?? _beforeCommands.GetValueOrDefault((command.SessionId, command.RequestId))?.FirstOrDefault(release => release.Index > entry.Index);
         Require(overtaken is null, () => $"entry {entry.Index} applies request {command.RequestId} of session {command.SessionId} before {overtaken}");
     }

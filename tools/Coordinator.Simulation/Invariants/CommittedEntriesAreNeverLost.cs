@@ -28,8 +28,8 @@ internal sealed class CommittedEntriesAreNeverLost(CommittedLog log, Func<Simula
 
     public override void CommandCompleted(SimulatedClient client, Command command, CommandAnswer response) =>
         Require(
-            response.Result.Error != ErrorCode.Ok || response.Position.Index <= log.LastIndex,
-            () => $"client {client.Number} received a response at index {response.Position.Index}, but the history ends at {log.LastIndex}");
+            response.Result.Error != ErrorCode.Ok || response.Position.Index <= log.LastPublicIndex,
+            () => $"client {client.Number} received a response at index {response.Position.Index}, but the history ends at {log.LastPublicIndex}");
 
     public override void AtEnd(SimulatedWorld world)
     {
@@ -50,5 +50,5 @@ internal sealed class CommittedEntriesAreNeverLost(CommittedLog log, Func<Simula
         voters.Count(peers.Contains) > voters.Count / 2;
 
     private static bool Holds(SimulatedPeerRow? row, CommittedEntry entry) => row is not null
-        && (row.TermAt(entry.Index) == entry.Entry.Term || row.Pointer.Index >= entry.Index);
+        && (row.TermAt(entry.Entry.Index) == entry.Entry.Term || row.Pointer.Index >= entry.Entry.Index);
 }

@@ -37,5 +37,9 @@ internal sealed class CommittedEntry
 
     public required long AppliedAtUs { get; init; }
 
-    public long Index => Entry.Index;
+    /// <summary>The index that callers see. After a jump, it exceeds the Raft index of <see cref="Entry"/>.</summary>
+    public required long Index { get; init; }
+
+    /// <summary>Whether the entry skipped indexes and revisions (safety rule 19).</summary>
+    public required bool IsJump { get; init; }
 }

@@ -12,6 +12,8 @@ internal sealed class CommittedLog(long baseIndex)
 
     public long LastIndex => BaseIndex + _entries.Count;
 
+    public long LastPublicIndex => Last?.Index ?? BaseIndex;
+
     public CommittedEntry? Last => _entries.Count > 0 ? _entries[^1] : null;
 
     /// <summary>

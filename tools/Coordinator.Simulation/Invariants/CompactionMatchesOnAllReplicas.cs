@@ -36,7 +36,7 @@ internal sealed class CompactionMatchesOnAllReplicas(CommittedLog log, ConfigRef
         if (process.Owner.IsAltered || log.Find(state.AppliedIndex) is null)
             return;
         long kept = state.Config.History.CompactedRevision;
-        long expected = ledger.CompactedAt(state.AppliedIndex);
+        long expected = ledger.CompactedAt(state.PublicIndex);
         Require(kept == expected, () => $"peer {process.Peer} has compacted up to {kept} after entry {state.AppliedIndex}, but the log implies {expected}");
     }
 }

@@ -36,7 +36,7 @@ internal sealed partial class ConfigReferenceModel
 
     private void CompactByLimits()
     {
-        Compact(Revision - settings.HistoryRevisions);
+        Compact(_revisions[Math.Max(0, _revisions.Count - 1 - settings.HistoryRevisions)]);
         while (_kept.TryPeek(out (long Revision, long LogTimeUs, long Bytes) oldest)
             && (_logTimeUs - oldest.LogTimeUs > settings.HistoryAgeUs || _keptBytes > settings.HistoryBytes))
         {

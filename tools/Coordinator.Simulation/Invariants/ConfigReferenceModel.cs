@@ -13,7 +13,10 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
     private readonly SortedDictionary<string, List<ConfigKeyVersion>> _keys = new(StringComparer.Ordinal);
 
     // The revision and compacted revision after each entry, starting with the bootstrap state.
-    private readonly List<(long Revision, long Compacted)> _after = [(baseIndex, baseIndex)];
+    private readonly List<(long Index, long Revision, long Compacted)> _after = [(baseIndex, baseIndex, baseIndex)];
+
+    // Every revision that the group has had.
+    private readonly List<long> _revisions = [baseIndex];
     private long _index = baseIndex;
     private long _logTimeUs;
 
@@ -51,10 +54,17 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
 
     /// <summary>Returns the configuration revision after a log entry was applied.</summary>
     /// <param name="index">The entry's index, or 0 for the initial state.</param>
-    public long RevisionAt(long index) => _after[(int)Math.Max(0, index - _baseIndex)].Revision;
+    public long RevisionAt(long index) => After(index).Revision;
 
     /// <summary>Returns the oldest revision that could be read after an entry.</summary>
-    public long CompactedAt(long index) => _after[(int)(index - _baseIndex)].Compacted;
+    public long CompactedAt(long index) => After(index).Compacted;
+
+    /// <summary>Returns the revision itself, or the next one that the group has had if a jump skipped it.</summary>
+    public long RoundUp(long revision)
+    {
+        int next = ~_revisions.BinarySearch(revision);
+        return next > 0 && next < _revisions.Count ? _revisions[next] : revision;
+    }
 
     /// <summary>Applies a committed log entry to this model.</summary>
     /// <param name="isNew">
@@ -83,9 +93,13 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
                 Execute(command);
         }
         EndSessions(entry, isDue: false);
+        if (entry.IsJump)
+            _revisions.Add(Revision = entry.Index);
         CompactByLimits();
-        _after.Add((Revision, Compacted));
+        _after.Add((_index, Revision, Compacted));
     }
+
+    private (long Index, long Revision, long Compacted) After(long index) => _after[Math.Max(0, ~_after.BinarySearch((index, long.MaxValue, 0)) - 1)];
 
     private void EndSessions(CommittedEntry entry, bool isDue)
     {
@@ -115,8 +129,8 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
                     trial.Do(operation);
                 break;
             case Command.OperationOneofCase.CompactConfig:
-                Compact(command.CompactConfig.Revision);
-                _erased.Add((_index, command.CompactConfig.Revision));
+                Compact(RoundUp(command.CompactConfig.Revision));
+                _erased.Add((_index, RoundUp(command.CompactConfig.Revision)));
                 break;
             case Command.OperationOneofCase.RollBackConfig:
                 trial.RollBack(command.RollBackConfig.Prefix, command.RollBackConfig.Revision);
@@ -130,7 +144,7 @@ internal sealed partial class ConfigReferenceModel(StateSettings settings, long 
     {
         if (trial.Changes.Count == 0)
             return false;
-        Revision++;
+        _revisions.Add(++Revision);
         foreach ((string key, ConfigEntry? entry) in trial.Changes)
         {
             Keep(key, Find(key));

@@ -63,7 +63,8 @@ internal sealed partial class InvariantSet
             new StateMachineSafety(Log), new CommittedEntriesAreNeverLost(Log, world), new OneVotePerTerm(), new AcknowledgedWritesAreDurable(),
             new OldActivationsCannotWrite(), new TermsAndIndexesNeverDecrease(), new LinearizableReads(Log, Ledger, Config), new MutualExclusion(),
             new AtMostOneUpgradeableReader(),
-            new FencingTokensIncrease(), new GrantsFollowQueueOrder(Ledger), new NoGrantToEndedSession(Ledger), new NoEarlyExpiry(scenario, events),
+            new FencingTokensIncrease(), new JumpsFollowDatabaseChanges(Log, happenings),
+            new GrantsFollowQueueOrder(Ledger), new NoGrantToEndedSession(Ledger), new NoEarlyExpiry(scenario, events),
             new LogTimeBehindRealTime(scenario, events), new RequestsExecuteAtMostOnce(Ledger), new NoLeakedGrant(Ledger),
             new LockDelaysAreEnforced(Ledger), new GrantsExpireOnTime(Ledger), new NoDeadlock(Ledger),
             new ClientDeadlinePrecedesExpiry(events), new HolderDeadlinePrecedesExpiry(world), new WriteLocksExcludeLocalCallers(),
@@ -187,6 +188,8 @@ internal sealed partial class InvariantSet
         var committed = new CommittedEntry
         {
             Entry = entry,
+            Index = process.Machine!.State.PublicIndex,
+            IsJump = process.Machine!.State.PublicIndex != Log.LastPublicIndex + 1,
             Command = entry.Type != EntryType.Normal || entry.Data.IsEmpty ? null : Command.Parser.ParseFrom(entry.Data.Span),
             Result = result.Result,
             WaitIndex = result.WaitIndex,
@@ -209,7 +212,7 @@ internal sealed partial class InvariantSet
         bool isNew = committed.Command is not { RequestId: not 0 } command || !Ledger.HasExecuted(command.SessionId, command.RequestId);
         Config.Follow(committed, isNew);
         _configBranches.Committed(committed, isNew);
-        Ledger.Follow(entry.Index, entry.Stamp, committed.Command, result.Result, effects);
+        Ledger.Follow(committed.Index, entry.Stamp, committed.Command, result.Result, effects);
         foreach (Invariant invariant in _all)
             invariant.Committed(process, committed);
         Committed?.Invoke(committed);

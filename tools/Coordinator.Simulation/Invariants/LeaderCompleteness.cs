@@ -43,11 +43,11 @@ internal sealed class LeaderCompleteness(CommittedLog log, Func<SimulatedWorld> 
 
     private void Check(SimulatedPeerProcess process, RawNode raft, CommittedEntry entry)
     {
-        Term? term = raft.TermAt(entry.Index);
-        bool isCompacted = term is null && raft.LastIndex >= entry.Index;
+        Term? term = raft.TermAt(entry.Entry.Index);
+        bool isCompacted = term is null && raft.LastIndex >= entry.Entry.Index;
         Require(
             isCompacted || term == entry.Entry.Term,
             () => $"the leader of term {raft.Term}, peer {process.Peer}, has {(term is null ? "nothing" : $"term {term}")} "
-                + $"at {entry.Index}, committed in term {entry.Entry.Term}");
+                + $"at {entry.Entry.Index}, committed in term {entry.Entry.Term}");
     }
 }

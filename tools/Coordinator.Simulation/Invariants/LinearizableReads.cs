@@ -18,7 +18,7 @@ internal sealed class LinearizableReads(CommittedLog log, LockReferenceModel led
         Require(
             index >= floorIndex,
             () => $"client {client.Number} read at index {index}, but index {floorIndex} had completed before the read started");
-        Require(index <= log.LastIndex, () => $"client {client.Number} read at index {index}, but the history ends at {log.LastIndex}");
+        Require(index <= log.LastPublicIndex, () => $"client {client.Number} read at index {index}, but the history ends at {log.LastPublicIndex}");
         if (query.GetConfig is { Revision: 0 } get)
             CheckEntries(client, [config.AtIndex(get.Key, index)?.Entry], index, response);
         else if (query.ListConfig is { Revision: 0 } list)

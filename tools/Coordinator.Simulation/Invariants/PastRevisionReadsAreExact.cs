@@ -21,6 +21,11 @@ internal sealed class PastRevisionReadsAreExact(ConfigReferenceModel ledger, Cov
             return;
         string asked = $"client {client.Number} reads {query} at {response.Position.Index}";
         CheckFuture(query, revision, floorIndex, response, asked);
+        if (response.Error != ErrorCode.RevisionInFuture && ledger.RoundUp(revision) != revision)
+        {
+            Require(response.Error == ErrorCode.Compacted, () => $"{asked}: got {response.Error} for a revision that was skipped");
+            return;
+        }
         long compacted = ledger.CompactedAt(response.Position.Index);
         if (revision < compacted && ledger.Archive is not null)
         {

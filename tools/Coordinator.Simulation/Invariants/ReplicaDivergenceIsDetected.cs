@@ -23,9 +23,9 @@ internal sealed class ReplicaDivergenceIsDetected : Invariant
     {
         CheckState? check = known.Result.Error == ErrorCode.Ok ? known.Command?.CheckState : null;
         if (process.Owner.IsAltered)
-            Follow(process, known.Index, check);
+            Follow(process, known.Entry.Index, check);
         else if (check is not null)
-            Agree(process, known.Index, check);
+            Agree(process, known.Entry.Index, check);
     }
 
     public override void AfterTurn(SimulatedPeerProcess process, ReplicaEffects effects) => Require(

@@ -31,7 +31,8 @@ internal sealed class RequestsExecuteAtMostOnce(LockReferenceModel ledger) : Inv
 
     public override void Committed(SimulatedPeerProcess process, CommittedEntry entry)
     {
-        Require(!_reportedAsFailed.Contains((entry.Index, entry.Entry.Term)), () => $"entry {entry.Index} is committed, but its caller received NotLeader");
+        Require(!_reportedAsFailed.Contains((entry.Entry.Index, entry.Entry.Term)),
+            () => $"entry {entry.Index} is committed, but its caller received NotLeader");
         if (entry.Command is { CancelWait: { } cancel } revoke)
             _revoked.Add((revoke.SessionId, cancel.RequestId));
         if (entry.Command is not { } command || !IsWrite(command) || !LockReferenceModel.IsExecuted(entry.Result.Error))

@@ -7,8 +7,8 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that exactly one revision is created when a command changes the configuration or a session with bound keys
-/// ends. No other event may create a revision. All replicas must agree on the revision, and each command's result must
-/// report the revision that the command created.
+/// ends. Only a jump can otherwise change the revision. All replicas must agree on the revision, and each command's
+/// result must report the revision that the command created.
 /// </summary>
 internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigReferenceModel ledger) : Invariant
 {
@@ -32,7 +32,7 @@ internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigReferenceModel 
         CoordinationState state = process.Machine!.State;
         if (process.Owner.IsAltered || log.Find(state.AppliedIndex) is null)
             return;
-        long revision = ledger.RevisionAt(state.AppliedIndex);
+        long revision = ledger.RevisionAt(state.PublicIndex);
         Require(state.Revision == revision,
             () => $"peer {process.Peer} is at revision {state.Revision} after entry {state.AppliedIndex}, but the log implies {revision}");
     }

@@ -28,6 +28,7 @@ internal sealed class RollbackRestoresValues(ConfigReferenceModel ledger) : Inva
                 _bound.Add(key, bound);
         }
         ErrorCode expected = asked.Revision > ledger.Revision ? ErrorCode.RevisionInFuture
+            : ledger.RoundUp(asked.Revision) != asked.Revision ? ErrorCode.Compacted
             : ledger.IsRetained(asked.Revision, entry.Index - 1) ?? entry.Result.Error != ErrorCode.Compacted ? ErrorCode.Ok
             : ErrorCode.Compacted;
         Require(

@@ -189,7 +189,7 @@ internal sealed partial class SimulatedDatabase
     {
         if (row.IsDamaged)
             return LoadedPeer.Damaged(row.Key, row.StorageId, "A page cannot be read.") with { Moment = Moment };
-        LoadedPeer loaded = row.Load() with { Moment = Moment };
+        LoadedPeer loaded = row.Load() with { Moment = Moment, DatabaseStart = _serverStart, DatabaseUnixUs = UnixMs() * 1000 };
         return Plants.ForgetsVote
             ? loaded with { HardState = loaded.HardState with { Vote = Raft.PeerId.None } }
             : loaded;

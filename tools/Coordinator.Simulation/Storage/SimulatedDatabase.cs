@@ -19,6 +19,7 @@ internal sealed partial class SimulatedDatabase(
     private long _lastMark;
     private readonly List<(long DelayUs, Action Action)> _held = [];
     private long _stalledUntilUs;
+    private long _serverStart = 1;
 
     /// <summary>
     /// A counter that is incremented by each database outage. Requests that are in flight when an outage begins never
@@ -29,6 +30,9 @@ internal sealed partial class SimulatedDatabase(
     public string Name { get; } = name;
 
     public DatabaseMoment Moment { get; private set; } = new(1, 1, 1);
+
+    /// <summary>The database's clock. Without one, the peers report no runs of the server.</summary>
+    public Func<long> UnixMs { get; init; } = () => 0;
 
     public bool IsUp { get; private set; } = true;
 
@@ -77,7 +81,11 @@ internal sealed partial class SimulatedDatabase(
             row.LockedUntilUs = 0;
     }
 
-    public void Start() => IsUp = true;
+    public void Start()
+    {
+        IsUp = true;
+        _serverStart++;
+    }
 
     /// <summary>Delays all requests and responses for the specified duration.</summary>
     public void Stall(long durationUs)
@@ -110,6 +118,7 @@ internal sealed partial class SimulatedDatabase(
     public void Restore(bool newTimeline = true)
     {
         _generation++;
+        _serverStart++;
         Replace(Copy(_backup!));
         Moment = _backupMoment with { Timeline = newTimeline ? Moment.Timeline + 1 : Moment.Timeline };
     }

@@ -43,6 +43,7 @@ internal static class PeerLoader
                 Sightings = row.ObservedPositions,
                 Moment = moment with { Origin = origin },
                 DatabaseStart = databaseStart,
+                DatabaseUnixUs = (await connection.ReadClockAsync()).ToUnixTimeMilliseconds() * 1000,
             });
         }
         catch (CorruptRowException e)

@@ -11,7 +11,7 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Moves a single peer's log index up to the time in microseconds, so that fencing tokens increase even after a restore
-/// that nothing detects (safety rule 19).
+/// that nothing detects (safety rule 19). From <see cref="FeatureLevels.ReplicatedJumps"/>, a log entry does that.
 /// </summary>
 /// <remarks>
 /// Invariants: a group writes less than one entry per microsecond, so the clock is ahead of every lost index. The jump
@@ -19,12 +19,6 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal static class LogIndexJump
 {
-    /// <summary>The limit for a wrong clock. It leaves room below 2^53, where JavaScript numbers are exact.</summary>
-    private const long MaxIndex = 1L << 52;
-
-    /// <summary>For how long a new or recovered state, which starts at the clock, needs no jump.</summary>
-    private const long NewStateUs = 60_000_000;
-
     /// <summary>The replica numbers its own snapshots from 1.</summary>
     private const long SnapshotId = 0;
 
@@ -33,10 +27,10 @@ internal static class LogIndexJump
     public static LoadedPeer? Plan(LoadedPeer loaded, DateTimeOffset now)
     {
         long index = now.ToUnixTimeMilliseconds() * 1000;
-        bool isNew = loaded.Entries.Count == 0 && loaded.HardState.Vote.IsNone && index - loaded.Snapshot.Pointer.Index < NewStateUs;
-        if (isNew || index > MaxIndex)
+        bool isNew = loaded.Entries.Count == 0 && loaded.HardState.Vote.IsNone && index - loaded.Snapshot.Pointer.Index < DatabaseRunTable.NewStateUs;
+        if (isNew || index > DatabaseRunTable.MaxClockUs)
             return null;
-        if (ReplayIfAlone(loaded) is not { FeatureLevel: >= FeatureLevels.IndexJumps } state || index <= state.AppliedIndex)
+        if (ReplayIfAlone(loaded) is not { FeatureLevel: >= FeatureLevels.IndexJumps and < FeatureLevels.ReplicatedJumps } state || index <= state.AppliedIndex)
             return null;
 
         state.SkipTo(index, GracePeriod.CoveringLog(loaded.Entries));
@@ -55,6 +49,9 @@ internal static class LogIndexJump
     /// <exception cref="IOException">The outcome is unknown, so the peer must be activated again.</exception>
     public static async Task<LoadedPeer> ApplyAsync(LoadedPeer loaded, PeerDatabase database, CancellationToken cancellationToken)
     {
+        if (CoordinationState.PeekFeatureLevel(loaded.Snapshot.Data) >= FeatureLevels.ReplicatedJumps)
+            return loaded;
+
         // Only a peer that has had other peers records their positions. This check spares larger groups a replay.
         if (loaded.Sightings.Count > 0 && (await database.ReadPositionsAsync(loaded.Key.Group, cancellationToken)).Peers.Count > 1)
             return loaded;

@@ -101,7 +101,7 @@ internal sealed class ConfigCommands(ConfigStore store)
             return StoredCommandResult.Rejected(ErrorCode.RevisionInFuture);
         if (revision <= store.OldestRevision)
             return StoredCommandResult.Rejected(ErrorCode.Compacted);
-        store.Compact(revision);
+        store.Compact(store.History.Skipped.RoundUp(revision));
         return new StoredCommandResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 

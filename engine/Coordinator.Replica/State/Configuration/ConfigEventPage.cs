@@ -49,7 +49,7 @@ internal readonly record struct ConfigEventPage(
         // rejected.
         if (fromRevision > store.Revision + 1)
             return new ConfigEventPage(ErrorCode.RevisionInFuture, [], fromRevision);
-        if (fromRevision <= store.History.CompactedRevision)
+        if (fromRevision <= store.History.CompactedRevision || store.History.Skipped.IsLostPosition(fromRevision))
             return new ConfigEventPage(ErrorCode.Compacted, [], fromRevision);
         var reader = new Reader(maxBytes, withPrevious);
         if (isPrefix)

@@ -124,8 +124,16 @@ internal static class ConfigQueries
     private static ErrorCode? GetUnreadableReason(ConfigStore store, long revision, QueryAnswer response)
     {
         ErrorCode? why = revision == 0 ? null : store.GetUnreadableReason(revision);
-        if (why == ErrorCode.Compacted)
-            response.CompactedRevision = revision < store.OldestRevision ? store.OldestRevision : store.History.CompactedRevision;
+        if (why != ErrorCode.Compacted)
+            return why;
+
+        if (revision < store.OldestRevision)
+            response.CompactedRevision = store.OldestRevision;
+        else if (store.History.Skipped.Contains(revision))
+            (response.CompactedRevision, response.Message) = (store.History.Skipped.RoundUp(revision), SkippedRevisions.Describe(revision));
+        else
+            response.CompactedRevision = store.History.CompactedRevision;
+
         return why;
     }
 }

@@ -5,8 +5,8 @@ namespace Coordinator.Replica.State;
 
 /// <summary>The group's configuration, which consists of the keys in ordinal order and their history.</summary>
 /// <remarks>
-/// <see cref="Revision"/> increases by exactly one with each committed change. A key that is bound to a session is
-/// always in that session's key set.
+/// <see cref="Revision"/> increases by exactly one with each committed change, and otherwise only in a jump. A key
+/// that is bound to a session is always in that session's key set.
 /// </remarks>
 internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quotas, long compactedRevision, long revision)
 {
@@ -87,7 +87,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
     /// <summary>Returns the reason why a revision cannot be read, or <see langword="null"/> if it can.</summary>
     public ErrorCode? GetUnreadableReason(long asked) =>
         asked > Revision ? ErrorCode.RevisionInFuture
-        : IsBeforeBuffer(asked) && !Archive.Covers(asked) ? ErrorCode.Compacted
+        : History.Skipped.Contains(asked) || (IsBeforeBuffer(asked) && !Archive.Covers(asked)) ? ErrorCode.Compacted
         : null;
 
     /// <summary>
@@ -127,6 +127,13 @@ internal sealed class ConfigStore(StateSettings settings, QuotaUsageTracker quot
                 Insert(key, after, isNew: before is null);
             History.Add(change);
         }
+    }
+
+    /// <summary>Moves the revision forward without changing any key (safety rule 19).</summary>
+    public void SkipTo(long next)
+    {
+        History.Skipped.Add(Revision, next);
+        Revision = next;
     }
 
     /// <summary>

@@ -5,10 +5,10 @@ namespace Coordinator.Replica.State;
 /// then by key, with a second index by key.
 /// </summary>
 /// <remarks>
-/// Every retained revision has at least one change. The previous record in a change is the result of the preceding
-/// change to that key. Compaction advances <see cref="CompactedRevision"/> immediately and identically on every
-/// replica. However, the memory of compacted changes is freed gradually. Compacted changes never appear in a response,
-/// hash or snapshot.
+/// Every retained revision has at least one change, except for those of a jump (<see cref="Skipped"/>). The previous
+/// record in a change is the result of the preceding change to that key. Compaction advances
+/// <see cref="CompactedRevision"/> immediately and identically on every replica. However, the memory of compacted
+/// changes is freed gradually. Compacted changes never appear in a response, hash or snapshot.
 /// </remarks>
 internal sealed class ConfigWatchBuffer(long compactedRevision)
 {
@@ -43,6 +43,8 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
     /// first wall-clock time is recorded.
     /// </summary>
     public TimestampedRevision Oldest { get; private set; }
+
+    public SkippedRevisions Skipped { get; } = new();
 
     /// <summary>The number of retained changes.</summary>
     public int Count => _changes.Count - _first;
@@ -119,14 +121,18 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
 
         CompactedRevision = revision;
         _first = Search(revision);
-        if (_first == 0)
-            return;
+        if (_first > 0)
+        {
+            ConfigChange last = _changes[_first - 1];
+            _hashBelow = last.HashThrough;
+            _bytesBelow = last.BytesThrough;
+            if (last.Revision > Oldest.Revision && last.UnixMs != 0)
+                Oldest = new TimestampedRevision(last.Revision, last.UnixMs);
+        }
 
-        ConfigChange last = _changes[_first - 1];
-        _hashBelow = last.HashThrough;
-        _bytesBelow = last.BytesThrough;
-        if (last.Revision > Oldest.Revision && last.UnixMs != 0)
-            Oldest = new TimestampedRevision(last.Revision, last.UnixMs);
+        // The end of a jump has no change, and has the same keys as the last change before it.
+        if (Oldest.UnixMs != 0 && Oldest.Revision < revision)
+            Oldest = Oldest with { Revision = revision };
     }
 
     /// <summary>
@@ -134,7 +140,7 @@ internal sealed class ConfigWatchBuffer(long compactedRevision)
     /// </summary>
     public void Compact(StateSettings settings, long revision, long logTimeUs)
     {
-        Compact(revision - settings.HistoryRevisions);
+        Compact(Math.Max(Skipped.StepBack(revision, settings.HistoryRevisions), Skipped.NextToForget));
         if (Count > 0 && (logTimeUs - this[0].LogTimeUs > settings.HistoryAgeUs || Bytes > settings.HistoryBytes))
             Compact(LastOf(settings, logTimeUs).Revision);
     }

@@ -66,7 +66,7 @@ internal static class JobQueries
         if (changed.Count == 0 && observe.SeenIndex != 0)
             return null;
         changed.Sort((x, y) => x.Index != y.Index ? x.Index.CompareTo(y.Index) : string.CompareOrdinal(x.Name, y.Name));
-        var page = new WatchPage { JobsIndex = state.AppliedIndex };
+        var page = new WatchPage { JobsIndex = state.PublicIndex };
         int bytes = 0;
         for (int i = 0; i < changed.Count; i++)
         {

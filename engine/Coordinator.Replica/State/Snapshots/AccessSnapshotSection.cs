@@ -169,7 +169,7 @@ internal static class AccessSnapshotSection
         for (int i = 0; i < count; i++)
         {
             var token = new StoredAccessToken(
-                reader.Int64("a token's ID", previousId + 1, state.AppliedIndex),
+                reader.Int64("a token's ID", previousId + 1, state.PublicIndex),
                 ReadHash(reader),
                 StateSnapshotSerializer.ReadLabel(reader, "a token's identity"),
                 ReadTexts(reader, "a token's group", AccessRules.GroupsMax),
@@ -210,7 +210,7 @@ internal static class AccessSnapshotSection
         {
             state.Audit.Restore(new AuditEntry(
                 number + i,
-                reader.Int64("an audit record's log index", 1, state.AppliedIndex),
+                reader.Int64("an audit record's log index", 1, state.PublicIndex),
                 reader.Int64("an audit record's log time", 0, state.LogTimeUs),
                 StateSnapshotSerializer.ReadLabel(reader, "an audit record's caller"),
                 StateSnapshotSerializer.ReadLabel(reader, "an audit record's address"),

@@ -38,8 +38,8 @@ internal static class ConfigWatchBufferSnapshotSection
             newer = ReadChange(state, then, newer, reader);
             changes.Add(newer);
         }
-        reader.Require(
-            newer.Revision == store.History.CompactedRevision + 1, $"revision {newer.Revision - 1} is missing from the history.");
+        long unlisted = store.History.Skipped.LastChangeBefore(newer.Revision);
+        reader.Require(unlisted <= store.History.CompactedRevision, $"revision {unlisted} is missing from the history.");
         for (int i = count - 1; i >= 0; i--)
             store.History.Add(changes[i]);
     }
@@ -57,7 +57,7 @@ internal static class ConfigWatchBufferSnapshotSection
             : null;
         bool isInOrder = revision == newer.Revision
             ? logTimeUs == newer.LogTimeUs && unixMs == newer.UnixMs && string.CompareOrdinal(key, newer.Key) < 0
-            : revision == newer.Revision - 1;
+            : revision == store.History.Skipped.LastChangeBefore(newer.Revision);
         if (!isInOrder)
             reader.Fail($"the change of '{key}' at revision {revision} is out of order.");
         if (store.Records.TryGet(key, out string? kept, out ConfigRecord? current))

@@ -43,7 +43,7 @@ internal static class ForcedReleaseSnapshotSection
 
     private static ForcedReleaseRecord ReadRecord(CoordinationState state, SnapshotReader reader)
     {
-        long entryIndex = reader.Int64("a forced release's log index", 1, state.AppliedIndex);
+        long entryIndex = reader.Int64("a forced release's log index", 1, state.PublicIndex);
         long atUs = reader.Int64("a forced release's log time", 0, state.LogTimeUs);
         var kind = (HoldingKind)reader.Byte("a forced release's kind");
         reader.Require(Enum.IsDefined(kind), $"{(int)kind} is not a valid resource kind.");
@@ -53,8 +53,8 @@ internal static class ForcedReleaseSnapshotSection
             AtUs = atUs,
             Kind = kind,
             Name = StateSnapshotSerializer.ReadName(reader, "a forced release's name", previous: null),
-            SessionId = reader.Int64("a forced release's session", 0, state.AppliedIndex),
-            Token = reader.Int64("a forced release's token", state.FeatureLevel >= FeatureLevels.LeastHolds ? 0 : 1, state.AppliedIndex),
+            SessionId = reader.Int64("a forced release's session", 0, state.PublicIndex),
+            Token = reader.Int64("a forced release's token", state.FeatureLevel >= FeatureLevels.LeastHolds ? 0 : 1, state.PublicIndex),
             Label = StateSnapshotSerializer.ReadLabel(reader, "a forced release's label"),
             Caller = StateSnapshotSerializer.ReadLabel(reader, "a forced release's caller"),
             Reason = StateSnapshotSerializer.ReadLabel(reader, "a forced release's reason"),

@@ -195,11 +195,11 @@ internal static class JobSnapshotSection
 
     private static Job ReadJob(CoordinationState state, SnapshotReader reader, string name)
     {
-        var job = new Job(reader.Int64("a job's log index", 1, state.AppliedIndex), name)
+        var job = new Job(reader.Int64("a job's log index", 1, state.PublicIndex), name)
         {
             Owner = reader.Flag("whether a job has an owner") ? StateSnapshotSerializer.ReadLabel(reader, "a job's owner") : null,
             Schedule = StateSnapshotSerializer.ReadLabel(reader, "a schedule"),
-            Version = reader.Int64("a schedule's version", 1, state.AppliedIndex),
+            Version = reader.Int64("a schedule's version", 1, state.PublicIndex),
             ScheduleSinceMs = ReadTime(reader, "the time at which a schedule was set"),
             DueAfterMs = ReadTime(reader, "the time after which a job is due"),
             SkippedToMs = ReadTime(reader, "the time up to which a job skips missed runs"),
@@ -208,7 +208,7 @@ internal static class JobSnapshotSection
             IsOnce = reader.Flag("whether a job is run by one-time commands"),
             LastSuccessUs = reader.Int64("a job's last success", -1, state.LogTimeUs),
             LastUsedUs = reader.Int64("the time at which a job was last used", 0, state.LogTimeUs),
-            ChangedIndex = reader.Int64("a job's last change", 1, state.AppliedIndex),
+            ChangedIndex = reader.Int64("a job's last change", 1, state.PublicIndex),
             DueUs = reader.Int64("the time until which a replaced schedule is rejected", state.LogTimeUs, long.MaxValue),
         };
         int started = reader.Count("a job's number of started time ranges", StartedJobRunDueTimes.MaxRanges);
@@ -306,7 +306,7 @@ internal static class JobSnapshotSection
 
     private static ActiveJobRun ReadRun(CoordinationState state, SnapshotReader reader) => new(
         ReadDue(state, reader),
-        reader.Int64("a run's token", 1, state.AppliedIndex),
+        reader.Int64("a run's token", 1, state.PublicIndex),
         StateSnapshotSerializer.ReadLabel(reader, "a run's instance"),
         reader.Int64("a run's start in log time", 0, state.LogTimeUs),
         ReadTime(reader, "a run's start in Unix time"),
@@ -330,7 +330,7 @@ internal static class JobSnapshotSection
         long previousId = 0;
         for (int i = 0; i < count; i++)
         {
-            long id = reader.Int64("a job's follower", previousId + 1, state.AppliedIndex);
+            long id = reader.Int64("a job's follower", previousId + 1, state.PublicIndex);
             if (state.Sessions.Find(id) is not { } session)
             {
                 reader.Fail($"job '{job.Name}' is followed by session {id}, which does not exist.");
@@ -338,7 +338,7 @@ internal static class JobSnapshotSection
             }
             reader.Require(session.Jobs is null || session.Jobs.Count < JobTable.MaxFollowed, $"session {id} exceeds the limit on followed jobs.");
             job.Followers.Add(id, new JobRegistration(
-                session, (ulong)reader.Int64("a follower's schedule"), reader.Int64("the index at which a follower registered a job", 1, state.AppliedIndex)));
+                session, (ulong)reader.Int64("a follower's schedule"), reader.Int64("the index at which a follower registered a job", 1, state.PublicIndex)));
             previousId = id;
         }
     }
@@ -349,9 +349,9 @@ internal static class JobSnapshotSection
         (long Id, string Name) previous = default;
         for (int i = 0; i < count; i++)
         {
-            long id = reader.Int64("a session that has lost a job", Math.Max(1, previous.Id), state.AppliedIndex);
+            long id = reader.Int64("a session that has lost a job", Math.Max(1, previous.Id), state.PublicIndex);
             string name = StateSnapshotSerializer.ReadName(reader, "a lost job's name", id == previous.Id ? previous.Name : null);
-            long sinceIndex = reader.Int64("the index at which a job was lost", 1, state.AppliedIndex);
+            long sinceIndex = reader.Int64("the index at which a job was lost", 1, state.PublicIndex);
             if (state.Sessions.Find(id) is not { } session || session.Jobs?.Contains(name) == true || session.Jobs?.Count >= JobTable.MaxFollowed)
             {
                 reader.Fail($"the record that session {id} lost job '{name}' is inconsistent.");

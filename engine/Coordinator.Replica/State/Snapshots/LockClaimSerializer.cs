@@ -52,8 +52,8 @@ internal static class LockClaimSerializer
 
     public static LockClaim Read(CoordinationState state, SnapshotReader reader)
     {
-        long id = reader.Int64("a claim's log index", 1, state.AppliedIndex);
-        long sessionId = reader.Int64("a claim's session", 0, state.AppliedIndex);
+        long id = reader.Int64("a claim's log index", 1, state.PublicIndex);
+        long sessionId = reader.Int64("a claim's session", 0, state.PublicIndex);
         Session? session = state.Sessions.Find(sessionId);
         if (sessionId != 0 && session is null)
             reader.Fail($"the claim of entry {id} belongs to session {sessionId}, which does not exist.");
@@ -78,7 +78,7 @@ internal static class LockClaimSerializer
                 : 0,
             GrantedUnixMs = StateSnapshotSerializer.ReadTimeOfDay(state, reader, "a claim's grant time"),
         };
-        claim.Token = reader.Int64("a token", 0, state.AppliedIndex);
+        claim.Token = reader.Int64("a token", 0, state.PublicIndex);
         if (!claim.IsHolding && claim.GrantedUnixMs != 0)
             reader.Fail($"the claim of entry {id} is waiting but has a grant time.");
         if (claim.IsHolding && claim.Token < id)

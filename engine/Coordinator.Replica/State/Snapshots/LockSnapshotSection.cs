@@ -84,7 +84,7 @@ internal static class LockSnapshotSection
     {
         foreach (LockResource election in ContestedElections(state))
         {
-            long id = reader.Int64("the log index of an election's first candidate", 1, state.AppliedIndex);
+            long id = reader.Int64("the log index of an election's first candidate", 1, state.PublicIndex);
             if (election.Queue.FirstOrDefault(candidate => candidate.Claim.Id == id) is { } first)
                 LockTable.MoveToFront(first);
             else

@@ -55,10 +55,10 @@ internal static class RestoredState
         // The snapshots of earlier levels store one deadline, which must cover all grants.
         if (saved.FeatureLevel < FeatureLevels.LeaseGracePeriod)
             grace = GracePeriod.ForAll(grace.LongestUs);
-        if (start <= Math.Max(saved.AppliedIndex, saved.Revision) || start > StartMax)
+        if (start <= Math.Max(saved.PublicIndex, saved.Revision) || start > StartMax)
         {
             throw new ArgumentOutOfRangeException(
-                nameof(start), start, $"The value must be between {Math.Max(saved.AppliedIndex, saved.Revision) + 1} and {StartMax}.");
+                nameof(start), start, $"The value must be between {Math.Max(saved.PublicIndex, saved.Revision) + 1} and {StartMax}.");
         }
 
         var state = new CoordinationState(saved.Settings, membership, new InitialStateValues
@@ -82,6 +82,7 @@ internal static class RestoredState
         }
 
         state.Config.Archive.CopyFrom(saved.Config.Archive);
+        state.Config.History.Skipped.CopyFrom(saved.Config.History.Skipped);
         if (keepsHistory)
             ContinueHistory(saved, state.Config);
         else if (saved.Config.Archive.IsEnabled)

@@ -67,7 +67,7 @@ internal static class SessionSnapshotSection
 
     private static Session ReadSession(CoordinationState state, SnapshotReader reader, long previousId)
     {
-        long id = reader.Int64("a session ID", 1, state.AppliedIndex);
+        long id = reader.Int64("a session ID", 1, state.PublicIndex);
         if (id <= previousId)
             reader.Fail($"session {id} is out of order.");
         long ttlUs = reader.Int64("a TTL", CommandRules.TtlMinUs, CommandRules.TtlMaxUs);
@@ -84,11 +84,11 @@ internal static class SessionSnapshotSection
             Nonce = nonce,
             Metadata = StateSnapshotSerializer.ReadLabel(reader, "a session's metadata"),
             Owner = AccessSnapshotSection.ReadPrincipal(state, reader),
-            NoticeIndex = reader.Int64("a session's notice index", id, state.AppliedIndex),
+            NoticeIndex = reader.Int64("a session's notice index", id, state.PublicIndex),
             GrantTtlUs = state.FeatureLevel >= FeatureLevels.ProvisionalSessions ? ReadGrantTtl(reader, ttlUs) : 0,
             IsNative = state.FeatureLevel >= FeatureLevels.HandOverRequests && reader.Flag("whether a session is native"),
-            GrantChangeIndex = state.AppliedIndex,
-            UnexpectedGrantChangeIndex = state.AppliedIndex,
+            GrantChangeIndex = state.PublicIndex,
+            UnexpectedGrantChangeIndex = state.PublicIndex,
         };
     }
 
@@ -129,14 +129,14 @@ internal static class SessionSnapshotSection
         var result = new StoredCommandResult(
             error,
             outcome,
-            reader.Int64("a request's token", 0, state.AppliedIndex),
-            reader.Int64("a request's token floor", 0, state.AppliedIndex),
+            reader.Int64("a request's token", 0, state.PublicIndex),
+            reader.Int64("a request's token floor", 0, state.PublicIndex),
             reader.Int64("a request's revision", 0, state.Revision),
             reader.Int64("a request's version", 0, state.Revision),
             reader.Count("a request's hold count", int.MaxValue),
             ReadAlsoFloors(state, reader),
             Quota: error == ErrorCode.QuotaExceeded ? QuotaSnapshotSection.ReadExceeded(reader) : null);
-        long waitIndex = reader.Int64("a request's wait index", 0, state.AppliedIndex);
+        long waitIndex = reader.Int64("a request's wait index", 0, state.PublicIndex);
         if ((outcome == Outcome.Queued) != (waitIndex != 0))
             reader.Fail($"the outcome of request {id} does not match its wait index.");
         return new RequestResultEntry(id, fingerprint, result, waitIndex);
@@ -149,7 +149,7 @@ internal static class SessionSnapshotSection
             return null;
         var floors = new long[count];
         for (int i = 0; i < count; i++)
-            floors[i] = reader.Int64("a token floor", 0, state.AppliedIndex);
+            floors[i] = reader.Int64("a token floor", 0, state.PublicIndex);
         return floors;
     }
 }

@@ -55,6 +55,12 @@ internal static class SnapshotHeader
             writer.Flag(state.Holdings.Recovery is not null);
             state.Holdings.Recovery?.Write(writer);
         }
+        if (state.FeatureLevel >= FeatureLevels.ReplicatedJumps)
+        {
+            writer.Int64(state.IndexOffset);
+            state.DatabaseRuns.Write(writer);
+            state.Config.History.Skipped.Write(writer);
+        }
     }
 
     /// <summary>Reads the header and returns an empty state at the snapshot's position.</summary>
@@ -97,6 +103,8 @@ internal static class SnapshotHeader
             state.Holdings.SetGracePeriod(gracePeriodEndUs, leaseGracePeriodEndUs);
             if (CanHaveRecovery(state) && reader.Flag("whether the grace period follows an automatic recovery"))
                 state.Holdings.Recovery = RecoveryClockHistory.Read(reader);
+            if (level >= FeatureLevels.ReplicatedJumps)
+                ReadJumps(state, reader);
             state.Config.History.Restore(oldest);
             return state;
         }
@@ -114,6 +122,13 @@ internal static class SnapshotHeader
         int level = reader.Int32("the feature level");
         reader.Require(level >= FeatureLevels.First, $"{level} is not a valid feature level.");
         return level;
+    }
+
+    private static void ReadJumps(CoordinationState state, SnapshotReader reader)
+    {
+        state.IndexOffset = reader.Int64("the offset of the public index", 0, long.MaxValue - state.AppliedIndex);
+        state.DatabaseRuns.Read(reader);
+        state.Config.History.Skipped.Read(reader, state.Revision);
     }
 
     private static bool CanHaveRecovery(CoordinationState state) =>

@@ -60,7 +60,7 @@ internal static class StateSnapshotSerializer
         JobFailureSnapshotSection.Read(state, reader);
         PastGrantSnapshotSection.Read(state, reader);
         if (state.FeatureLevel >= FeatureLevels.IndexJumps)
-            state.Skipped.Read(reader, state.AppliedIndex);
+            state.Skipped.Read(reader, state.PublicIndex);
         ConfigArchiveSnapshotSection.ReadLimits(state, reader);
         ConfigSnapshotSection.Read(state, reader, pool);
         reader.ForgetRepeatedTexts();

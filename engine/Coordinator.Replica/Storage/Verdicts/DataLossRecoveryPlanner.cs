@@ -13,12 +13,6 @@ namespace Coordinator.Replica.Storage;
 /// </remarks>
 internal static class DataLossRecoveryPlanner
 {
-    /// <summary>
-    /// An upper bound on the number of log entries that the database can have lost. A new group's first log index is
-    /// the current time in microseconds. On that scale, skipping this many indexes equals less than one hour.
-    /// </summary>
-    private const long MaxLostEntries = 1_000_000_000;
-
     /// <summary>An upper bound on the number of Raft terms that the database can have lost.</summary>
     private const long MaxLostTerms = 1_000_000;
 
@@ -38,8 +32,8 @@ internal static class DataLossRecoveryPlanner
 
         // Indexes grow more slowly than the clock. A start ahead of a correct clock would be repeated by the next
         // restore of the same backup.
-        long highest = Math.Max(state.AppliedIndex, state.Revision), nowUs = unixMs * 1000;
-        long start = nowUs > highest ? nowUs : highest + MaxLostEntries;
+        long highest = Math.Max(state.PublicIndex, state.Revision), nowUs = unixMs * 1000;
+        long start = nowUs > highest ? nowUs : highest + DatabaseRunTable.MaxLostEntries;
         Term term = new(peers.Max(peer => peer.HardState.Term.Value) + MaxLostTerms);
 
         GroupMembership membership = state.Membership with
@@ -58,6 +52,6 @@ internal static class DataLossRecoveryPlanner
     private static GracePeriod GraceOf(CoordinationState state, IReadOnlyList<Entry> entries, bool isUpgrade)
     {
         GracePeriod grace = GracePeriod.Covering(state, isComplete: isUpgrade).AtLeast(GracePeriod.Minimum);
-        return isUpgrade ? grace : grace.AtLeast(GracePeriod.CoveringLog(entries)).AtLeast(state.Skipped.GetRecentHolds(state.AppliedIndex));
+        return isUpgrade ? grace : grace.AtLeast(GracePeriod.CoveringLog(entries)).AtLeast(state.Skipped.GetRecentHolds(state.PublicIndex));
     }
 }

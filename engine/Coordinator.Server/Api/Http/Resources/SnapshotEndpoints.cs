@@ -38,7 +38,7 @@ internal sealed class SnapshotEndpoints(ValidatingGateway gateway, SnapshotRespo
         {
             Group = state.Group,
             Term = state.Term.Value,
-            Index = state.Index,
+            Index = state.Index + state.IndexOffset,
             Revision = state.Revision,
         });
         await streams.SendAsync(context, state);

@@ -66,7 +66,7 @@ internal static class HttpResponseWriter
     }
 
     public static void SetPositionHeaders(HttpContext context, GroupStatus status) =>
-        SetPositionHeaders(context, status.Group, status.Term, status.CommitIndex, status.Revision);
+        SetPositionHeaders(context, status.Group, status.Term, status.PublicIndex, status.Revision);
 
     public static void SetHeader(HttpContext context, string header, long value) =>
         context.Response.Headers[header] = value.ToString(CultureInfo.InvariantCulture);

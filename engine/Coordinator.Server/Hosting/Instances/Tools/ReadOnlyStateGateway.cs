@@ -16,7 +16,7 @@ internal sealed class ReadOnlyStateGateway(CoordinationState state) : GroupGatew
 
     public Guid ClusterId => state.Membership.ClusterId;
 
-    private Position Position => new() { Group = Group, Term = state.AppliedTerm.Value, Index = state.AppliedIndex, Revision = state.Revision };
+    private Position Position => new() { Group = Group, Term = state.AppliedTerm.Value, Index = state.PublicIndex, Revision = state.Revision };
 
     public override Task<QueryAnswer> QueryAsync(Query query, CancellationToken abandoned)
     {
