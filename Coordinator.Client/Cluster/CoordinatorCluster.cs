@@ -191,6 +191,7 @@ public class CoordinatorCluster
         UpgradeWarning = group is { UpgradeWarning: { Length: > 0 } warning } ? warning : null,
         GrantsHeldBackUntil = group is { HeldBackUntilMs: > 0 and var until } ? DateTimeOffset.FromUnixTimeMilliseconds(until) : null,
         LeasesHeldBackUntil = group is { LeasesHeldBackUntilMs: > 0 and var leases } ? DateTimeOffset.FromUnixTimeMilliseconds(leases) : null,
+        LongTtlsHeldBackUntil = group is { LongTtlsHeldBackUntilMs: > 0 and var longTtls } ? DateTimeOffset.FromUnixTimeMilliseconds(longTtls) : null,
         Voters = group?.Voters ?? 0,
         VotersCaughtUp = group?.VotersCaughtUp ?? 0,
         FailuresTolerated = group?.FailuresTolerated ?? 0,

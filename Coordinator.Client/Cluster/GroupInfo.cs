@@ -53,6 +53,9 @@ public sealed record GroupInfo
     /// </summary>
     public DateTimeOffset? LeasesHeldBackUntil { get; init; }
 
+    /// <summary>Gets the time until which their own TTL delays some requests after a recovery, if any.</summary>
+    internal DateTimeOffset? LongTtlsHeldBackUntil { get; init; }
+
     /// <summary>Gets the number of up-to-date voters that can fail without the group losing its quorum.</summary>
     public int FailuresTolerated { get; init; }
 

@@ -59,6 +59,25 @@ public sealed class RevertedMachineTests(PostgresServer server) : IClassFixture<
         Assert.Equal(before + 1, (await IssueNumbersAsync(cluster)).Revision);
     }
 
+    [Fact]
+    public async Task After_a_detected_restore_a_lease_waits_for_its_own_TTL_and_the_status_shows_that()
+    {
+        await using RestorableCluster cluster = new(server, RestoreHost.EmbeddedSinglePeer);
+        await cluster.StartAsync();
+        await cluster.StopAsync();
+        await server.BackUpDiskAsync();
+        await server.RestoreDiskAsync(startsNewTimeline: true);
+        cluster.LoseFolders();
+        await cluster.StartAsync();
+
+        Assert.Equal(ErrorCode.GrantsHeldBack, (await cluster.AcquireAsync("lease")).Error);
+
+        await UntilAsync(() => cluster.Gateway.GetStatus().LongTtlsHeldBackUntil is not null, () => "the status shows the delay");
+        Assert.InRange((cluster.Gateway.GetStatus().LongTtlsHeldBackUntil!.Value - DateTimeOffset.UtcNow).TotalMinutes, 13, 16);
+        await cluster.ExecuteAsync(new Command { EndHoldBack = new EndHoldBack() });
+        Assert.Equal(Outcome.Granted, (await cluster.AcquireAsync("lease")).Outcome);
+    }
+
     private static async Task<(long Token, long Session, long Revision)> IssueNumbersAsync(RestorableCluster cluster)
     {
         CommandResult lease = await cluster.AcquireAsync($"{Guid.NewGuid()}");

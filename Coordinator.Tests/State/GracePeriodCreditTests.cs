@@ -50,6 +50,8 @@ public sealed class GracePeriodCreditTests
 
         Report(group, Clocks(600));
         Assert.Equal((0, 0), Remaining(group));
+
+        Report(group, Clocks(900));
         Assert.Null(group.State.Holdings.Recovery);
     }
 

@@ -11,9 +11,11 @@ internal static class GracePeriodText
     /// <summary>Describes which grants are delayed, until when, and how to end the delay.</summary>
     /// <param name="locksUntil">The end of the period for sessions' grants, or <see langword="null"/>.</param>
     /// <param name="leasesUntil">The end of the period for leases, or <see langword="null"/>.</param>
+    /// <param name="longTtlsUntil">The end for the requests whose own TTL delays them, if there are any.</param>
     /// <param name="format">Formats a time. The default format uses UTC.</param>
     /// <returns>The description, or <see langword="null"/> if no grant is delayed.</returns>
-    public static string? Of(DateTimeOffset? locksUntil, DateTimeOffset? leasesUntil, Func<DateTimeOffset, string>? format = null)
+    public static string? Of(
+        DateTimeOffset? locksUntil, DateTimeOffset? leasesUntil, DateTimeOffset? longTtlsUntil = null, Func<DateTimeOffset, string>? format = null)
     {
         format ??= time => time.ToString("u", CultureInfo.InvariantCulture);
         string? delayed = (locksUntil, leasesUntil) switch
@@ -24,6 +26,10 @@ internal static class GracePeriodText
             (null, { } leases) => $"No leases are granted until {format(leases)}",
             _ => null,
         };
-        return delayed is null ? null : $"{delayed}, the end of the grace period after a restore or database failover. {Remedy}";
+        string common = delayed is null ? "" : $"{delayed}, the end of the grace period after a restore or database failover. ";
+        string individual = longTtlsUntil is not { } longTtls
+            ? ""
+            : $"Requests with a long TTL are delayed until {format(longTtls)} at most, because the database might have lost a grant with that TTL. ";
+        return common.Length + individual.Length == 0 ? null : common + individual + Remedy;
     }
 }

@@ -25,6 +25,7 @@ internal sealed class ReplicaMachine
     private readonly LogTimeTracker _time;
     private readonly GracePeriodEndEstimator _gracePeriodEnd;
     private readonly GracePeriodEndEstimator _leaseGracePeriodEnd;
+    private readonly GracePeriodEndEstimator _requestGracePeriodEnd;
     private readonly StorageOwnershipVerifier _ownership;
     private readonly StorageRollbackDetector _rollbackDetector;
     private readonly StorageStallDetector _stall;
@@ -80,6 +81,7 @@ internal sealed class ReplicaMachine
         _time = new LogTimeTracker(_replica, _peers);
         _gracePeriodEnd = new GracePeriodEndEstimator(_replica, _time);
         _leaseGracePeriodEnd = new GracePeriodEndEstimator(_replica, _time);
+        _requestGracePeriodEnd = new GracePeriodEndEstimator(_replica, _time);
         var envelopes = new EnvelopeFactory(_replica, _peers, checks, _time);
         _gate = new CommandGate(_replica);
         _ownership = new StorageOwnershipVerifier(_replica, rounds);
@@ -257,6 +259,7 @@ internal sealed class ReplicaMachine
         ConfigurationBytes = State.ConfigurationBytes,
         HeldBackUntilMs = _gracePeriodEnd.ToUnixMs(_replica.State.HeldBackUntilUs),
         LeasesHeldBackUntilMs = _leaseGracePeriodEnd.ToUnixMs(_replica.State.Holdings.LeaseGracePeriodEndUs),
+        LongTtlsHeldBackUntilMs = _requestGracePeriodEnd.ToUnixMs(_replica.State.Holdings.RequestGrace.DelayedUntilUs),
         Watches = _watches.OpenCount,
         IsOutdated = _rollbackDetector.IsOutdated,
         IsReplaced = _service.IsReplaced,

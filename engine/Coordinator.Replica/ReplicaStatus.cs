@@ -99,6 +99,9 @@ internal sealed record ReplicaStatus(
     /// <summary>The same as <see cref="HeldBackUntilMs"/>, but for leases.</summary>
     internal long LeasesHeldBackUntilMs { get; init; }
 
+    /// <summary>The same as <see cref="HeldBackUntilMs"/>, but for the requests whose own TTL delays them.</summary>
+    internal long LongTtlsHeldBackUntilMs { get; init; }
+
     /// <summary>The number of configuration keys.</summary>
     public int Keys { get; init; }
 

@@ -194,9 +194,9 @@ internal sealed class SiloWarningMonitor(
 
     private void CheckGracePeriod(List<SiloWarning> found)
     {
-        (DateTimeOffset? locks, DateTimeOffset? leases) = Host?.GetGracePeriodEnds() ?? default;
-        DateTimeOffset? until = new[] { locks, leases }.Max();
-        if (until is { } ends && GracePeriodText.Of(locks, leases) is { } grace)
+        (DateTimeOffset? locks, DateTimeOffset? leases, DateTimeOffset? longTtls) = Host?.GetGracePeriodEnds() ?? default;
+        DateTimeOffset? until = new[] { locks, leases, longTtls }.Max();
+        if (until is { } ends && GracePeriodText.Of(locks, leases, longTtls) is { } grace)
         {
             found.Add(Warning("GrantsHeldBack", $"{grace}"));
             if (!_isInGracePeriod)

@@ -87,8 +87,9 @@ internal partial class GroupGateway
         return response;
     }
 
-    private static string? DescribeGracePeriod(PeerLoop leader) =>
-        GracePeriodText.Of(GroupStatusBuilder.TimeOf(leader.Status.HeldBackUntilMs), GroupStatusBuilder.TimeOf(leader.Status.LeasesHeldBackUntilMs));
+    private static string? DescribeGracePeriod(PeerLoop leader) => GracePeriodText.Of(
+        GroupStatusBuilder.TimeOf(leader.Status.HeldBackUntilMs), GroupStatusBuilder.TimeOf(leader.Status.LeasesHeldBackUntilMs),
+        GroupStatusBuilder.TimeOf(leader.Status.LongTtlsHeldBackUntilMs));
 
     /// <inheritdoc cref="DatabaseOutageTracker.Summarize"/>
     internal string? FindOutage() => DatabaseOutageTracker.Summarize(GetStatus());

@@ -35,6 +35,7 @@ internal sealed class GroupStatusView
         GroupFact? leader = facts.Where(PeerStatusMapper.Leads).MaxBy(fact => fact.Term);
         GracePeriodEndMs = leader?.HeldBackUntilMs ?? 0;
         LeaseGracePeriodEndMs = leader?.LeasesHeldBackUntilMs ?? 0;
+        RequestGracePeriodEndMs = leader?.LongTtlsHeldBackUntilMs ?? 0;
         bool isLocalLater = local is { Service: ServiceState.Running, Leader.IsNone: false }
             && local.Term.Value >= (leader?.Term ?? 0);
         Leader = isLocalLater ? local!.Leader : new PeerId(leader?.PeerId ?? 0);
@@ -67,6 +68,9 @@ internal sealed class GroupStatusView
 
     /// <summary>The same as <see cref="GracePeriodEndMs"/>, but for leases.</summary>
     public long LeaseGracePeriodEndMs { get; }
+
+    /// <inheritdoc cref="ReplicaStatus.LongTtlsHeldBackUntilMs"/>
+    public long RequestGracePeriodEndMs { get; }
 
     /// <summary>The group's feature level, or 0 if no reporting peer knows it.</summary>
     public int FeatureLevel => _facts.Select(fact => fact.FeatureLevel).DefaultIfEmpty().Max();

@@ -42,6 +42,9 @@ internal sealed record GroupStatus(
     /// <summary>The same as <see cref="HeldBackUntil"/>, but for leases.</summary>
     internal DateTimeOffset? LeasesHeldBackUntil { get; init; }
 
+    /// <summary>The same as <see cref="HeldBackUntil"/>, but for the requests whose own TTL delays them.</summary>
+    internal DateTimeOffset? LongTtlsHeldBackUntil { get; init; }
+
     /// <summary>
     /// The durability of acknowledged writes, or <see langword="null"/> if this silo has no peer and cannot determine
     /// it.

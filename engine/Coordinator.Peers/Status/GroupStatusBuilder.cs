@@ -37,6 +37,7 @@ internal static class GroupStatusBuilder
             CanGoBack = view.CanGoBack,
             HeldBackUntilMs = view.GracePeriodEndMs,
             LeasesHeldBackUntilMs = view.LeaseGracePeriodEndMs,
+            LongTtlsHeldBackUntilMs = view.RequestGracePeriodEndMs,
             FailuresTolerated = GroupStatusView.FailuresTolerated((voters, caughtUp)),
             Voters = voters,
             VotersCaughtUp = caughtUp,
@@ -72,6 +73,7 @@ internal static class GroupStatusBuilder
                 : new UpgradeStatus(view.FeatureLevel, UpgradeReadinessCheck.PossibleLevel(view, silos), view.CanGoBack),
             HeldBackUntil = TimeOf(view.GracePeriodEndMs),
             LeasesHeldBackUntil = TimeOf(view.LeaseGracePeriodEndMs),
+            LongTtlsHeldBackUntil = TimeOf(view.RequestGracePeriodEndMs),
             Silos = others?.Describe() ?? [],
             Notice = notice,
         };

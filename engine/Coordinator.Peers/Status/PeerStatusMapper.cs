@@ -39,6 +39,7 @@ internal static class PeerStatusMapper
             PossibleLevel = status.PossibleLevel,
             HeldBackUntilMs = status.HeldBackUntilMs,
             LeasesHeldBackUntilMs = status.LeasesHeldBackUntilMs,
+            LongTtlsHeldBackUntilMs = status.LongTtlsHeldBackUntilMs,
             Purpose = peer.Addition is { } addition ? PurposeOf(addition) : null,
         };
         foreach (PeerRecord member in membership.Peers)

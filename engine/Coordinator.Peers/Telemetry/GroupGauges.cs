@@ -36,7 +36,9 @@ internal sealed class GroupGauges : IDisposable
         OfGroups("coordinator.group.failures_tolerated", "{voter}", "The number of caught-up voters that can fail without losing the quorum.",
             (group, _) => GroupStatusView.FailuresTolerated(group.View().Voters()));
         OfGroups("coordinator.group.grants_held_back", "s", "The remaining grace period after a restore, until both locks and leases are granted.",
-            (_, leader) => Math.Max(0, Math.Max(leader.HeldBackUntilMs, leader.LeasesHeldBackUntilMs) - time.GetUtcNow().ToUnixTimeMilliseconds()) / 1000);
+            (_, leader) => Math.Max(
+                0, Math.Max(Math.Max(leader.HeldBackUntilMs, leader.LeasesHeldBackUntilMs), leader.LongTtlsHeldBackUntilMs)
+                    - time.GetUtcNow().ToUnixTimeMilliseconds()) / 1000);
         OfGroups("coordinator.group.sessions", "{session}", "The number of client sessions.", (_, leader) => leader.Sessions);
         OfGroups("coordinator.group.holdings", "{holding}", "The number of held locks, permits, leaderships and leases.", (_, leader) => leader.Holdings);
         OfGroups("coordinator.group.waiters", "{waiter}", "The number of requests that are waiting for a holder to release.", (_, leader) => leader.Waiters);

@@ -228,6 +228,9 @@ internal static class FeatureLevels
     /// <summary>The level from which a log entry moves tokens and revisions up after a database has changed.</summary>
     internal const int ReplicatedJumps = 16;
 
+    /// <summary>The level from which an acquire request also waits for its own TTL after a recovery.</summary>
+    internal const int RequestGracePeriods = 16;
+
     /// <summary>
     /// The lowest level at which this version serves requests. Replicas still apply all lower levels, because an old
     /// log must replay to the same state.

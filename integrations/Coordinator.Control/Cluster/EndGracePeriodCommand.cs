@@ -16,7 +16,8 @@ internal static class EndGracePeriodCommand
 
     /// <summary>Describes the grace period of the groups, or returns null if they have none.</summary>
     public static string? Describe(params IReadOnlyList<GroupInfo> groups) => Contracts.GracePeriodText.Of(
-        groups.Max(group => group.GrantsHeldBackUntil), groups.Max(group => group.LeasesHeldBackUntil), time => HumanTimeFormat.Format(time));
+        groups.Max(group => group.GrantsHeldBackUntil), groups.Max(group => group.LeasesHeldBackUntil), groups.Max(group => group.LongTtlsHeldBackUntil),
+        time => HumanTimeFormat.Format(time));
 
     /// <summary>Reports a grace period that delays an acquire request. Returns no later than that request.</summary>
     public static async Task ExplainWaitAsync(CoordinatorClient client, string name, Task acquiring)
@@ -25,7 +26,7 @@ internal static class EndGracePeriodCommand
         Task<GroupInfo?> reading = ReadGroupAsync();
         await Task.WhenAny(acquiring, reading);
         await finished.CancelAsync();
-        if (await reading is { GrantsHeldBackUntil: not null } group && !acquiring.IsCompleted)
+        if (await reading is { } group && (group.GrantsHeldBackUntil ?? group.LongTtlsHeldBackUntil) is not null && !acquiring.IsCompleted)
             await Console.Error.WriteLineAsync($"coordctl: {Describe(group)}");
 
         async Task<GroupInfo?> ReadGroupAsync()

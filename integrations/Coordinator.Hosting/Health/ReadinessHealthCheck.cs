@@ -68,7 +68,7 @@ internal sealed class ReadinessHealthCheck(CoordinatorClient client, Coordinator
         try
         {
             GroupInfo group = await client.Cluster.DescribeAsync(await client.Cluster.GroupOfAsync(options.Key, timeout), timeout);
-            return GracePeriodText.Of(group.GrantsHeldBackUntil, group.LeasesHeldBackUntil) is { } grace
+            return GracePeriodText.Of(group.GrantsHeldBackUntil, group.LeasesHeldBackUntil, group.LongTtlsHeldBackUntil) is { } grace
                 ? HealthCheckResult.Degraded(grace)
                 : HealthCheckResult.Healthy(Available);
         }

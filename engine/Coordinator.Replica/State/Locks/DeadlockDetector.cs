@@ -69,6 +69,8 @@ internal sealed class DeadlockDetector
         long walked = _walkedThrough.GetValueOrDefault(part.Resource);
         for (; ahead is not null && (ahead.Value.Claim.IsUpgrade || ahead.Value.Claim.Id > walked); ahead = ahead.Previous)
         {
+            if (ahead.Value.Claim.IsDelayed)
+                continue;
             if (ahead.Value.Claim.IsUpgrade || ahead.Value.Claim.Id < FirstReservationOf(part.Resource))
                 Reach(ahead.Value.Claim.Session);
         }

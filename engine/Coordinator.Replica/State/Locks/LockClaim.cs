@@ -94,6 +94,12 @@ internal sealed class LockClaim : ExpiringItem
     /// </summary>
     public MultiLockReservation? Reservation { get; set; }
 
+    /// <summary>
+    /// Whether the <see cref="RequestGracePeriod"/> delays this request. It keeps its place in the queues, but does not
+    /// block the waiters behind it.
+    /// </summary>
+    public bool IsDelayed { get; set; }
+
     /// <summary>The log time at which the claim was queued, or at which it was granted.</summary>
     public long SinceUs { get; set; }
 

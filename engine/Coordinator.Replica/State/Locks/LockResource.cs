@@ -24,6 +24,19 @@ internal sealed class LockResource(HoldingKind kind, string name)
     /// <summary>The waiters in log order, except that an upgrade or the candidate of a handover is first.</summary>
     public LinkedList<PerResourceLockClaim> Queue { get; } = new();
 
+    /// <summary>The first waiter that is not <see cref="LockClaim.IsDelayed"/>.</summary>
+    public PerResourceLockClaim? NextWaiter
+    {
+        get
+        {
+            LinkedListNode<PerResourceLockClaim>? next = Queue.First;
+            while (next is { Value.Claim.IsDelayed: true })
+                next = next.Next;
+
+            return next?.Value;
+        }
+    }
+
     /// <summary>The number of claims in <see cref="Queue"/> that have a <see cref="LockClaim.Reservation"/>.</summary>
     public int ReservationCount { get; set; }
 

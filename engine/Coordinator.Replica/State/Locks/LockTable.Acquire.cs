@@ -30,6 +30,7 @@ internal sealed partial class LockTable
         if (isOneMore && session.ResourceCount + claim.Parts.Count > settings.HoldingsPerSession)
             return StoredCommandResult.Rejected(ErrorCode.TooManyHoldings);
 
+        claim.IsDelayed = RequestGrace.DelaysNew(claim, context.LogTimeUs, GracePeriodEndUs);
         bool isFree = IsFree(claim, context);
         if (!isFree)
             RequestCachedLocks(claim, context);
@@ -180,7 +181,7 @@ internal sealed partial class LockTable
 
     private bool IsFree(LockClaim claim, in EntryApplyContext context)
     {
-        if (GracePeriodEndUs != 0)
+        if (IsHeldBack(claim))
             return false;
 
         foreach (PerResourceLockClaim part in claim.Parts)
@@ -211,7 +212,7 @@ internal sealed partial class LockTable
         // the request waits briefly for its release. A request that starts a job run never waits. Its next attempt
         // succeeds, because the other session has been asked to release the lock.
         if (acquire.WaitUs == 0 && (acquire.Run is not null || !AwaitsCachedLocks(claim, context)))
-            return NotGranted;
+            return NotGranted(claim);
 
         foreach (PerResourceLockClaim part in claim.Parts)
         {

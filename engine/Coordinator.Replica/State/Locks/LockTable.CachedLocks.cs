@@ -37,7 +37,7 @@ internal sealed partial class LockTable
     /// </summary>
     private bool AwaitsCachedLocks(LockClaim claim, in EntryApplyContext context)
     {
-        if (GracePeriodEndUs != 0)
+        if (IsHeldBack(claim))
             return false;
 
         long untilUs = 0;

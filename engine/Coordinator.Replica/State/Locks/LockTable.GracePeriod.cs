@@ -21,8 +21,10 @@ internal sealed partial class LockTable
     /// <summary>The automatic recovery whose grace period is running, or null if only log time counts.</summary>
     public RecoveryClockHistory? Recovery { get; set; }
 
-    private StoredCommandResult NotGranted =>
-        GracePeriodEndUs == 0 ? StoredCommandResult.NotAcquired : StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack);
+    public RequestGracePeriod RequestGrace { get; } = new(due);
+
+    /// <summary>Whether the grace period delays any request, or would delay one with a long TTL.</summary>
+    public bool HasGracePeriod => GracePeriodEndUs != 0 || LeaseGracePeriodEndUs != 0 || RequestGrace.EndUs != 0;
 
     /// <summary>Sets both deadlines of the grace period. The value 0 removes a deadline.</summary>
     public void SetGracePeriod(long untilUs, long leasesUntilUs)
@@ -33,7 +35,24 @@ internal sealed partial class LockTable
         _nextGraceDeadline.DueUs = untilUs == 0 || leasesUntilUs == 0 ? Math.Max(untilUs, leasesUntilUs) : Math.Min(untilUs, leasesUntilUs);
         if (_nextGraceDeadline.DueUs != 0)
             due.Add(_nextGraceDeadline);
-        else
+        if (!HasGracePeriod)
+            Recovery = null;
+    }
+
+    /// <summary>Sets the end of the <see cref="RequestGracePeriod"/>, and serves the released waiters.</summary>
+    public void SetRequestGracePeriod(long untilUs, long nowUs)
+    {
+        RequestGrace.SetEnd(untilUs, nowUs);
+        foreach (LockClaim waiter in Claims().Where(claim => claim.IsDelayed))
+        {
+            waiter.IsDelayed = RequestGrace.Delays(waiter, nowUs);
+            if (waiter.IsDelayed)
+                RequestGrace.ScheduleFor(waiter);
+            else
+                waiter.Parts.ForEach(part => Touch(part.Resource));
+        }
+
+        if (!HasGracePeriod)
             Recovery = null;
     }
 
@@ -44,7 +63,11 @@ internal sealed partial class LockTable
         if (Recovery is not { } recovery || recovery.Index != report.RecoveryIndex || nowUs == 0)
             return;
 
-        GracePeriod remaining = recovery.Add(report);
+        long elapsedUs = recovery.Add(report);
+        if (RequestGrace.EndUs != 0)
+            SetRequestGracePeriod(Math.Min(RequestGrace.EndUs, EntryApplyContext.After(nowUs, Math.Max(0, RequestGracePeriod.MaxUs - elapsedUs))), nowUs);
+
+        GracePeriod remaining = recovery.Period.Plus(GracePeriod.ForAll(-elapsedUs)).AtLeast(default);
         long untilUs = Math.Min(GracePeriodEndUs, EntryApplyContext.After(nowUs, remaining.LocksUs));
         if (untilUs < GracePeriodEndUs)
             jobs.ShortenRegistrationDeadline(GracePeriodEndUs, untilUs);
@@ -62,8 +85,14 @@ internal sealed partial class LockTable
         if (GracePeriodEndUs != 0)
             jobs.ShortenRegistrationDeadline(GracePeriodEndUs, context.LogTimeUs);
         EndGraceDeadlines(upToUs: long.MaxValue);
+        SetRequestGracePeriod(untilUs: 0, context.LogTimeUs);
         return StoredCommandResult.Done();
     }
+
+    private bool IsHeldBack(LockClaim claim) => GracePeriodEndUs != 0 || claim.IsDelayed;
+
+    private StoredCommandResult NotGranted(LockClaim claim) =>
+        IsHeldBack(claim) ? StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack) : StoredCommandResult.NotAcquired;
 
     private void EndGraceDeadlines(long upToUs)
     {

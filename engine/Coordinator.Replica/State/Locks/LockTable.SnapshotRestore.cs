@@ -51,7 +51,11 @@ internal sealed partial class LockTable
             Ended.Add(part, HoldingEnd.Restored, endedBy: "", unixMs, logTimeUs);
     }
 
-    public void RestoreWait(LockClaim claim, long nowUs) => Enqueue(claim, nowUs);
+    public void RestoreWait(LockClaim claim, long nowUs)
+    {
+        claim.IsDelayed = RequestGrace.Delays(claim, nowUs);
+        Enqueue(claim, nowUs);
+    }
 
     /// <summary>
     /// Restores a granted claim. Claims must be restored in token order, and in log order within one token.
@@ -69,7 +73,7 @@ internal sealed partial class LockTable
     /// valid state never has such a waiter between log entries.
     /// </summary>
     public bool HasGrantableWaiter(LockResource resource) =>
-        resource.Queue.First is { } first && CanBeGranted(first.Value.Claim);
+        resource.NextWaiter is { } first && CanBeGranted(first.Claim);
 
     private static void AddFirstParts(LinkedList<PerResourceLockClaim> parts, List<LockClaim> claims)
     {

@@ -36,7 +36,7 @@ internal sealed partial class LockTable
     {
         while (_touched.Min is { } resource)
         {
-            if (resource.Queue.First is { Value.Claim: { } claim } && CanBeGranted(claim))
+            if (resource.NextWaiter is { Claim: { } claim } && CanBeGranted(claim))
             {
                 Dequeue(claim);
                 ReportWaitEnded(claim, Grant(claim, context), context);
@@ -59,6 +59,8 @@ internal sealed partial class LockTable
     {
         for (LinkedListNode<PerResourceLockClaim>? ahead = part.Resource.Queue.First; ahead is not null && ahead != part.Place; ahead = ahead.Next)
         {
+            if (ahead.Value.Claim.IsDelayed)
+                continue;
             if (context.Level < FeatureLevels.YieldingReservations || ahead.Value.Claim.Reservation is not { } reservation)
                 return false;
 
@@ -103,7 +105,7 @@ internal sealed partial class LockTable
 
         foreach (PerResourceLockClaim part in claim.Parts)
         {
-            if (!ReferenceEquals(part.Resource.Queue.First, part.Place) || !part.Resource.HasRoomFor(part))
+            if (!ReferenceEquals(part.Resource.NextWaiter, part) || !part.Resource.HasRoomFor(part))
                 return false;
         }
 
@@ -114,6 +116,8 @@ internal sealed partial class LockTable
     {
         WaitingCount++;
         size.Count(claim);
+        if (claim.IsDelayed)
+            RequestGrace.ScheduleFor(claim);
 
         // A multi-resource request periodically lets other requests overtake it. Create that schedule even at feature
         // levels that ignore it, so that a feature level upgrade does not have to update waiting requests.

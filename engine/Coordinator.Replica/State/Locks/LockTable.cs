@@ -63,10 +63,12 @@ internal sealed partial class LockTable(StateSettings settings, DeadlineHeap due
             EndDelay(delay);
         else if (item is GracePeriodDeadline)
             EndGraceDeadlines(item.DueUs);
+        else if (item is RequestGracePeriod)
+            SetRequestGracePeriod(RequestGrace.EndUs, context.LogTimeUs);
         else if (item is MultiLockReservation reservation)
             Yield(reservation, context);
         else if (item is LockClaim { IsHolding: false } wait)
-            EndWait(wait, NotGranted, context);
+            EndWait(wait, NotGranted(wait), context);
         else
             EndOverdueHolding((LockClaim)item, context);
     }

@@ -38,6 +38,11 @@ internal static class RestoredState
     {
         CoordinationState state = Create(saved, membership, start, term, grace, keepsHistory);
 
+        // Without a loss, only the holders from before an earlier recovery can be unknown.
+        long requestsUntilUs = keepsHistory ? saved.Holdings.RequestGrace.EndUs : EntryApplyContext.After(saved.LogTimeUs, RequestGracePeriod.MaxUs);
+        if (state.FeatureLevel >= FeatureLevels.RequestGracePeriods)
+            state.Holdings.SetRequestGracePeriod(requestsUntilUs, saved.LogTimeUs);
+
         // The period of an operator's restore counts only log time, also if a recovery interrupts it (safety rule 34).
         bool continuesRestore = saved.Holdings.Recovery is null && GracePeriod.RemainingIn(saved).LongestUs > 0;
         if (state.FeatureLevel >= FeatureLevels.GracePeriodCredit && !continuesRestore)

@@ -50,6 +50,8 @@ internal static class SnapshotHeader
             writer.Int64(state.Config.History.Oldest.UnixMs);
         }
         WriteMembership(state.Membership, writer);
+        if (state.FeatureLevel >= FeatureLevels.RequestGracePeriods)
+            state.Holdings.RequestGrace.Write(writer);
         if (CanHaveRecovery(state))
         {
             writer.Flag(state.Holdings.Recovery is not null);
@@ -101,6 +103,8 @@ internal static class SnapshotHeader
             var state = new CoordinationState(settings, membership, origin);
             reader.Require(state.Membership.Equals(membership), "the membership is not in canonical form.");
             state.Holdings.SetGracePeriod(gracePeriodEndUs, leaseGracePeriodEndUs);
+            if (level >= FeatureLevels.RequestGracePeriods)
+                state.Holdings.RequestGrace.Read(reader, state.LogTimeUs);
             if (CanHaveRecovery(state) && reader.Flag("whether the grace period follows an automatic recovery"))
                 state.Holdings.Recovery = RecoveryClockHistory.Read(reader);
             if (level >= FeatureLevels.ReplicatedJumps)
@@ -132,7 +136,7 @@ internal static class SnapshotHeader
     }
 
     private static bool CanHaveRecovery(CoordinationState state) =>
-        state.FeatureLevel >= FeatureLevels.GracePeriodCredit && GracePeriod.RemainingIn(state).LongestUs > 0;
+        state.FeatureLevel >= FeatureLevels.GracePeriodCredit && state.Holdings.HasGracePeriod;
 
     private static long ReadGraceDeadline(SnapshotReader reader, long logTimeUs)
     {

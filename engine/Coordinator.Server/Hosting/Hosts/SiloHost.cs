@@ -50,10 +50,10 @@ internal abstract class SiloHost : IAsyncDisposable
     /// <summary>
     /// The ends of the grace period after a restore. An end is null if no group is known to delay those grants.
     /// </summary>
-    public (DateTimeOffset? Locks, DateTimeOffset? Leases) GetGracePeriodEnds()
+    public (DateTimeOffset? Locks, DateTimeOffset? Leases, DateTimeOffset? LongTtls) GetGracePeriodEnds()
     {
         GroupStatus[] groups = [.. Groups.Select(group => group.GetStatus())];
-        return (groups.Max(group => group.HeldBackUntil), groups.Max(group => group.LeasesHeldBackUntil));
+        return (groups.Max(group => group.HeldBackUntil), groups.Max(group => group.LeasesHeldBackUntil), groups.Max(group => group.LongTtlsHeldBackUntil));
     }
 
     /// <summary>The lowest feature level of the groups, or null if this silo does not know it.</summary>

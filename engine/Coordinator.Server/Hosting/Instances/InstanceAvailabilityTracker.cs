@@ -34,7 +34,7 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
 
     public bool IsProblemPermanent => lifecycle.Status.IsProblemPermanent;
 
-    public string? GracePeriod => Running?.Host.GetGracePeriodEnds() is var (locks, leases) ? GracePeriodText.Of(locks, leases) : null;
+    public string? GracePeriod => Running?.Host.GetGracePeriodEnds() is var (locks, leases, longTtls) ? GracePeriodText.Of(locks, leases, longTtls) : null;
 
     public ITakeoverProver? TakeoverProver { get; set; }
 

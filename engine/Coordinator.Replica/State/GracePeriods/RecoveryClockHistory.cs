@@ -20,6 +20,8 @@ internal sealed class RecoveryClockHistory(long index, GracePeriod period)
 
     public long Index => index;
 
+    public GracePeriod Period => period;
+
     public static RecoveryClockHistory Read(SnapshotReader reader)
     {
         RecoveryClockHistory history = new(Next("the index of the recovery"), new GracePeriod(Next("the period for locks"), Next("the period for leases")));
@@ -55,9 +57,9 @@ internal sealed class RecoveryClockHistory(long index, GracePeriod period)
         }
     }
 
-    /// <summary>Returns the longest period that can have remained at the time of a report.</summary>
+    /// <summary>Returns the microseconds that have demonstrably passed between the recovery and a report.</summary>
     /// <remarks>A report that proves nothing becomes a starting point for later reports.</remarks>
-    public GracePeriod Add(ReportClocks report)
+    public long Add(ReportClocks report)
     {
         long elapsedUs = 0;
         foreach (ReportClocks earlier in _reports)
@@ -70,7 +72,7 @@ internal sealed class RecoveryClockHistory(long index, GracePeriod period)
             _reports.Add(report);
         }
 
-        return new GracePeriod(Math.Max(0, period.LocksUs - elapsedUs), Math.Max(0, period.LeasesUs - elapsedUs));
+        return elapsedUs;
     }
 
     private static long ProvenUs(ReportClocks from, ReportClocks to)
