@@ -104,7 +104,7 @@ public sealed class SeedTests
     [Trait("Category", "Slow")]
     public void Replicas_agree_on_the_archive_and_its_reads_are_exact_or_rejected()
     {
-        CoverageCounter total = RunAll(Scenario.ArchiveFrom, 6);
+        CoverageCounter total = RunAll(Scenario.ArchiveFrom + 8, 6);
         Assert.DoesNotContain(0, CoverageCounter.OfArchive.Append(CoverageEvent.RolledBack).Select(happening => total[happening]));
     }
 
