@@ -190,21 +190,6 @@ public sealed class CronInvocationHandlerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_ambiguous_schedule_is_reported_once_unless_the_verbose_option_is_set()
-    {
-        for (int hour = 0; hour < 3; hour++)
-        {
-            await CallAsync(_cluster.CreateClient("one"), "01:00", options: new JobRunCommandOptions());
-            await CallAsync(_cluster.CreateClient("two"), "01:00", options: new JobRunCommandOptions());
-            await _cluster.SkipAsync(TimeSpan.FromHours(1));
-        }
-        Assert.Equal(3, _runs.Count);
-        Assert.Contains("@every 1h", Assert.Single(_reported), StringComparison.Ordinal);
-        await CallAsync(_cluster.CreateClient("one"), "01:00");
-        Assert.Equal(2, _reported.Count);
-    }
-
-    [Fact]
     public void A_scheduled_run_waits_for_a_rerun_in_progress()
     {
         JobInfo job = new() { DueAfterUnixMs = 2000, Run = new JobRunInfo { DueUnixMs = 1000, Rerun = true, StartedUnixMs = 3500 } };

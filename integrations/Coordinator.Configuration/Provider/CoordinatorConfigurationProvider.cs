@@ -4,6 +4,7 @@ using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Partitions;
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings;
 using Coordinator.Client.Settings.Flags;
 using Coordinator.Client.Telemetry;
 using Microsoft.Extensions.Hosting;
@@ -17,7 +18,7 @@ namespace Coordinator.Configuration.Provider;
 /// A configuration provider for the Coordinator settings under a key prefix. The application always sees one complete
 /// revision, and it keeps its settings if the cluster becomes unavailable.
 /// </summary>
-internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, IRolloutTarget, IDisposable
+internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, IStoredSettingsProvider, IRolloutTarget, IDisposable
 {
     /// <summary>The maximum time for which consecutive changes are batched before the application sees them.</summary>
     private static readonly TimeSpan MaxBatchDelay = TimeSpan.FromMilliseconds(200);

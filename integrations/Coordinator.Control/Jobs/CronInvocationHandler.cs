@@ -32,7 +32,6 @@ internal sealed class CronInvocationHandler(
     private readonly DateTimeOffset _began = time.GetUtcNow();
     private string? _problem;
     private bool _isReportedEarly;
-    private bool _hasReportedAmbiguity;
 
     /// <summary>Runs the job's command on this machine, unless another machine starts the run first.</summary>
     /// <returns>The exit code for coordctl.</returns>
@@ -41,8 +40,6 @@ internal sealed class CronInvocationHandler(
         DateTimeOffset due = schedule.UpTo(_began)
             ?? (options.Now ? _began : throw new ArgumentException($"The schedule \"{schedule.Text}\" has not been due yet. Add --now to run the job."));
         DateTimeOffset? next = schedule.After(due);
-        if (options.IsVerbose || options.Now)
-            ReportAmbiguity();
         long version = await TryAsync(next, () => PutAsync(due, next, options.Restore, stopping), stopping);
         long dueMs = options.Now ? await RequestAsync(next, stopping) : due.ToUnixTimeMilliseconds();
         int? code = null;
@@ -64,9 +61,6 @@ internal sealed class CronInvocationHandler(
                         if (await StartAsync(start, job, version, next, stopping) is not { } run)
                             break;
                         dueMs = start.DueUnixMs;
-                        // Cron mails all output, so only the first run of a schedule warns.
-                        if (!job.Runs.Any(past => past.StartedUnixMs >= job.ScheduleSinceUnixMs))
-                            ReportAmbiguity();
                         CronAttemptResult result = await execute(run, start.Failures);
                         code = result.Code;
                         await EndAsync(run, result.Result, next, stopping);
@@ -84,13 +78,6 @@ internal sealed class CronInvocationHandler(
                 + $"{(e is OperationCanceledException ? "The wait was interrupted by a signal." : e.Message)}");
             return code.Value;
         }
-    }
-
-    private void ReportAmbiguity()
-    {
-        if (schedule.Warning is { } warning && !_hasReportedAmbiguity)
-            report($"{name}: the schedule is ambiguous. {warning}");
-        _hasReportedAmbiguity = true;
     }
 
     /// <summary>

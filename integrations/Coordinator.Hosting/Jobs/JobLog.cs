@@ -105,7 +105,7 @@ internal static partial class JobLog
     [LoggerMessage(4290, LogLevel.Information, "Job \"{Name}\" runs {Meaning}. Next due time: {NextDue}")]
     public static partial void Scheduled(ILogger log, string name, string meaning, string nextDue);
 
-    [LoggerMessage(4291, LogLevel.Warning, "Job \"{Name}\" has an ambiguous schedule. {Advice}")]
+    [LoggerMessage(4291, LogLevel.Error, "Job \"{Name}\" does not run on this instance until you correct its stored setting. {Advice}")]
     public static partial void AmbiguousSchedule(ILogger log, string name, string advice);
 
     [LoggerMessage(4292, LogLevel.Information, "Job \"{Name}\" is disabled on this instance by its Enabled option")]

@@ -63,6 +63,11 @@ internal sealed class JobOptionsApplier : IDisposable
 
     private void Log(ScheduledJobOptions options, JobSchedule schedule)
     {
+        if (options.SuspensionReason is { } reason)
+        {
+            JobLog.AmbiguousSchedule(_log, _name, reason);
+            return;
+        }
         if (!options.Enabled)
         {
             JobLog.Disabled(_log, _name);
@@ -70,7 +75,5 @@ internal sealed class JobOptionsApplier : IDisposable
         }
         string nextDue = schedule.After(_time.GetUtcNow())?.ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture) ?? "none";
         JobLog.Scheduled(_log, _name, schedule.Description, nextDue);
-        if (schedule.Warning is { } advice)
-            JobLog.AmbiguousSchedule(_log, _name, advice);
     }
 }

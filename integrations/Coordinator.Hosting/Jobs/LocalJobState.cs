@@ -435,7 +435,7 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
         {
             ObserveClock(own);
             if (!IsEnabled)
-                return null;
+                return Options.SuspensionReason;
             if (Failure is { } failure)
                 return $"This instance cannot run the job. {failure}";
             if (_info is null && _isPut && own - _putAt > NewsTimeout)

@@ -45,7 +45,7 @@ internal sealed class PartitionedJobRunner
 
     public string Name => _template.Name;
 
-    public string? Problem => _source.Problem
+    public string? Problem => _template.Options.SuspensionReason ?? _source.Problem
         ?? (_runsInBothForms ? "Other instances register the job without a partition source, so both forms run." : null);
 
     /// <summary>Follows the source and the options until <paramref name="stopping"/> is canceled.</summary>

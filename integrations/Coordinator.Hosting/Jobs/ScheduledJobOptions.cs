@@ -25,8 +25,8 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, ISupportsDeferred
     /// <c>02:00</c> if <see cref="TimeZone"/> is set, or <c>@manual</c> for a job that runs only on request.
     /// </value>
     /// <remarks>
-    /// An interval counts from 1970-01-01 00:00 UTC, so <c>15m</c> is due at 0, 15, 30 and 45 minutes past the hour. If
-    /// a cron expression restricts both the day of the month and the day of the week, a day must match both.
+    /// An interval counts from 1970-01-01 00:00 UTC, so <c>15m</c> is due at 0, 15, 30 and 45 minutes past the hour. A
+    /// schedule with two plausible meanings is rejected, and the error message shows a spelling for each meaning.
     /// </remarks>
     public string Schedule { get; set; } = "";
 
@@ -158,6 +158,12 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, ISupportsDeferred
     void ISupportsDeferredFencing.FenceEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider> check) =>
         Scopes.Add(begin, check, isFence: true);
 
+    /// <summary>Whether the options are valid although the schedule is ambiguous. The job is then disabled.</summary>
+    internal bool ToleratesAmbiguity { get; set; }
+
+    /// <summary>The ambiguity because of which an enabled job was disabled, or <see langword="null"/>.</summary>
+    internal string? SuspensionReason { get; set; }
+
     /// <exception cref="FormatException">The schedule or time zone is invalid.</exception>
     internal JobSchedule ParseSchedule(string job) => JobSchedule.Parse(Schedule ?? "", _timeZone ?? "", job);
 
@@ -165,10 +171,11 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions, ISupportsDeferred
     /// <returns>All problems, each of which names its option.</returns>
     internal IEnumerable<string> FindProblems(string job)
     {
-        string? schedule = null;
+        string? schedule;
         try
         {
-            ParseSchedule(job);
+            string? ambiguity = ParseSchedule(job).Ambiguity;
+            schedule = ToleratesAmbiguity ? null : ambiguity;
         }
         catch (FormatException e)
         {

@@ -225,6 +225,8 @@ public static class ScheduledJobServiceCollectionExtensions
             options.BindStrictly(section, isMonitored: false);
         if (configure is not null)
             options.Configure(configure);
+        if (section is not null)
+            options.PostConfigure<IServiceProvider>(new StoredScheduleSuspender(name, section).Apply);
         services.AddSingleton<IValidateOptions<ScheduledJobOptions>>(new JobOptionsValidator(name, section?.Path));
         services.AddSingleton(new JobDefinition(name, create, check));
         services.AddBackgroundWork();

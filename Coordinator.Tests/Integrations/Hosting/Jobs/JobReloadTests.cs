@@ -157,15 +157,15 @@ public sealed class JobReloadTests : JobTest
         Assert.Equal(Hours(1, 1), Work.Due);
     }
 
-    [Theory]
-    [InlineData(null, true)]
-    [InlineData("UTC", false)]
-    public async Task Hours_and_minutes_are_a_daily_time_only_if_the_time_zone_is_set(string? zone, bool isInterval)
+    [Fact]
+    public async Task Hours_and_minutes_are_a_daily_time_if_the_time_zone_is_set_and_otherwise_fail_the_startup()
     {
-        JobInstance one = await StartConfiguredAsync("one", Settings(("Job:Schedule", "02:00"), ("Job:TimeZone", zone)));
+        Exception rejection = await Assert.ThrowsAnyAsync<Exception>(() => StartConfiguredAsync("zero", Settings(("Job:Schedule", "02:00"))));
+        Assert.Contains("Schedule \"02:00\" is ambiguous", rejection.Message, StringComparison.Ordinal);
+
+        await StartConfiguredAsync("one", Settings(("Job:Schedule", "02:00"), ("Job:TimeZone", "UTC")));
         await Cluster.SkipAsync(5 * Hour);
-        Assert.Equal(isInterval ? Hours(2, 4) : Hours(2), Work.Due);
-        Assert.Equal(isInterval, one.Log.Lines.Any(line => line is (4291, LogLevel.Warning, _)));
+        Assert.Equal(Hours(2), Work.Due);
     }
 
     private static IConfigurationRoot Settings(params (string Key, string? Value)[] values)

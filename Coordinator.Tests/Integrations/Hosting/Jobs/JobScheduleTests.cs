@@ -1,4 +1,5 @@
 using System.Globalization;
+using Coordinator.Hosting;
 using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Tests.Integrations.Hosting.Jobs;
@@ -84,7 +85,8 @@ public sealed class JobScheduleTests
     [InlineData("", "UTC", "Schedule is required")]
     [InlineData("61 2 * * *", "UTC", "Minutes: Value must be a number between 0 and 59")]
     [InlineData("0 2 * *", "UTC", "five fields (minute, hour, day of the month, month, day of the week)")]
-    [InlineData("0 0 2 * * ? 2026", "UTC", "The seventh field of Quartz (the year) is not supported")]
+    [InlineData("0 0 2 * * ? 2026", "UTC", "The seventh field of Quartz (the year) can only be \"*\"")]
+    [InlineData("CRON_TZ=Europe/Oslo 0 7 * * *", "", "set the job's time zone to \"Europe/Oslo\"")]
     [InlineData("0 0 31 2 *", "UTC", "never occurs")]
     [InlineData("0 0 31 2 *", "UTC", "use \"@manual\"")]
     [InlineData("@fortnightly", "UTC", "\"@fortnightly\" is not a valid cron expression")]
@@ -99,18 +101,31 @@ public sealed class JobScheduleTests
         Assert.Contains(problem, Assert.Throws<FormatException>(() => JobSchedule.Parse(schedule, zone, "x")).Message, StringComparison.Ordinal);
 
     [Theory]
-    [InlineData("02:00", "", "write \"@every 2h\". For a daily time, write \"0 2 * * *\".")]
-    [InlineData("02:30:00", "Europe/Berlin", "For a daily time, write \"30 2 * * *\".")]
-    [InlineData("24:00", "UTC", "write \"@every 1d\".")]
-    [InlineData("1M", "", "write \"@every 1m\". For months, write \"@monthly\"")]
-    [InlineData("5h", "", "counted from 1970-01-01 00:00 UTC, not from midnight")]
-    [InlineData("1d", "Europe/Berlin", "an interval ignores the time zone")]
-    [InlineData("0 2 * * ? *", "", "means at minute 2 of every hour, every day. The first of six fields is the second. If this is an AWS expression")]
-    [InlineData("0 2 ? * 2 *", "", "write \"0 2 * * 2\", but with a day name")]
-    [InlineData("0 0 2 ? * 2", "", "In Quartz, 1 is Sunday")]
-    [InlineData("30 4 1,15 * 6", "", "write \"30 4 1,15 * +6\"")]
-    public void An_ambiguous_schedule_has_a_warning_with_the_unambiguous_spelling(string schedule, string zone, string advice) =>
-        Assert.Contains(advice, JobSchedule.Parse(schedule, zone, "x").Warning, StringComparison.Ordinal);
+    [InlineData("02:00", "", "0 2 * * *", "@every 2h")]
+    [InlineData("02:30:00", "Europe/Berlin", "30 2 * * *", "@every 2h30m")]
+    [InlineData("1M", "", "@every 1m", "@monthly")]
+    [InlineData("1d", "Europe/Berlin", "@every 1d", "@daily")]
+    [InlineData("6h", "Europe/Berlin", "@every 6h", "0 */6 * * *")]
+    [InlineData("0 2 * * ? *", "", "0 2 * * *", "0 2 * * * *")]
+    [InlineData("0 2 ? * 2 *", "", "0 2 * * MON", "0 2 * * 2 *")]
+    [InlineData("0 0 2 ? * 2", "", "0 0 2 ? * MON", "0 0 2 ? * TUE")]
+    [InlineData("0 0 2 ? * 2-6 *", "", "0 0 2 ? * MON-FRI", "0 0 2 ? * TUE-SAT")]
+    [InlineData("0 0 2 ? * 6#3", "", "0 0 2 ? * FRI#3", "0 0 2 ? * SAT#3")]
+    [InlineData("0 0 2 ? * 6L", "", "0 0 2 ? * FRIL", "0 0 2 ? * SATL")]
+    [InlineData("0 0 2 ? * 2/3", "", "0 0 2 ? * MON,THU", "0 0 2 ? * TUE,FRI")]
+    [InlineData("0 9 * * 1/2", "", "0 9 * * MON,WED,FRI", "0 9 * * MON,WED,FRI,SUN")]
+    [InlineData("0 0 9 ? * MON/2", "", "0 0 9 ? * MON,WED,FRI", "0 0 9 ? * MON,WED,FRI,SUN")]
+    [InlineData("30 4 1,15 * 6", "", "30 4 1,15 * +6", "30 4 1,15 * *", "30 4 * * 6")]
+    public void An_ambiguous_schedule_is_rejected_with_a_valid_spelling_of_each_meaning(string schedule, string zone, params string[] spellings)
+    {
+        IEnumerable<string> ProblemsOf(string text) => new ScheduledJobOptions { Schedule = text, TimeZone = zone }.FindProblems("x");
+
+        string problem = Assert.Single(ProblemsOf(schedule));
+
+        Assert.Equal([schedule, .. spellings], problem.Split('"').Where((_, index) => index % 2 == 1));
+        Assert.Empty(spellings.SelectMany(ProblemsOf));
+        Assert.NotNull(StoredScheduleParser.Read(JobSchedule.Parse(schedule, zone, "x").Text, "x"));
+    }
 
     [Theory]
     [InlineData("02:00", "Europe/Berlin", "0 2 * * * Europe/Berlin", "at 02:00 every day (Europe/Berlin)")]
@@ -120,12 +135,16 @@ public sealed class JobScheduleTests
     [InlineData("30 4 1,15 * +6", "", "30 4 1,15 * 6", "at 04:30 on day 1,15 of the month if it is also day 6 of the week (UTC)")]
     [InlineData("0 0 2 ? JAN MON", "", "0 0 2 ? JAN MON", "at 02:00 on day MON of the week in month JAN (UTC)")]
     [InlineData("*/5 9-17 * * *", "", "*/5 9-17 * * *", "at every minute divisible by 5 of hour 9-17, every day (UTC)")]
+    [InlineData("7m", "Europe/Berlin", "7m", "every 7m, counted from 1970-01-01 00:00 UTC")]
+    [InlineData("0 0 4 1/1 * ? *", "", "0 0 4 1/1 * ?", "at 04:00 on day 1/1 of the month (UTC)")]
+    [InlineData("0 0 4 ? * 0-4", "", "0 0 4 ? * 0-4", "at 04:00 on day 0-4 of the week (UTC)")]
+    [InlineData("0 4 * * */2", "", "0 4 * * */2", "at 04:00 on day */2 of the week (UTC)")]
     [InlineData("@weekly", "", "@weekly", "at 00:00 every Sunday (UTC)")]
     [InlineData("@Manual", "Europe/Berlin", "@manual", "only on request")]
-    public void An_unambiguous_schedule_has_a_meaning_and_no_warning(string schedule, string zone, string text, string meaning)
+    public void An_unambiguous_schedule_has_a_meaning(string schedule, string zone, string text, string meaning)
     {
         JobSchedule parsed = JobSchedule.Parse(schedule, zone, "x");
-        Assert.Equal((text, meaning, null), (parsed.Text, parsed.Description, parsed.Warning));
+        Assert.Equal((text, meaning, null), (parsed.Text, parsed.Description, parsed.Ambiguity));
     }
 
     /// <summary>March 1, 2026 is a Sunday.</summary>
@@ -140,13 +159,12 @@ public sealed class JobScheduleTests
         DateTimeOffset[] times = [.. Enumerable.Range(0, 31).Select(day => Time("2026-03-01 04:30Z").AddDays(day))];
         Assert.Equal(days, times.Where(time => job.UpTo(time) == time).Select(time => time.Day));
         Assert.Equal(days, times.Where(time => job.After(time.AddHours(-1)) == time).Select(time => time.Day));
-        Assert.Null(job.Warning);
     }
 
     [Fact]
-    public void The_time_zone_of_the_machine_does_not_turn_an_interval_into_a_daily_time()
+    public void The_time_zone_of_the_machine_does_not_resolve_an_ambiguous_time()
     {
-        Assert.Equal("02:00", JobSchedule.ParseCrontab("02:00", null, "Europe/Berlin", "x").Text);
+        Assert.Throws<FormatException>(() => JobSchedule.ParseCrontab("02:00", null, "Europe/Berlin", "x"));
         Assert.Equal("0 2 * * * Asia/Tokyo", JobSchedule.ParseCrontab("02:00", "Asia/Tokyo", "Europe/Berlin", "x").Text);
         Assert.Equal("0 2 * * * Europe/Berlin", JobSchedule.ParseCrontab("0 2 * * *", null, "Europe/Berlin", "x").Text);
     }

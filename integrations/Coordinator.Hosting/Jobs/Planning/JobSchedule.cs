@@ -41,9 +41,10 @@ internal sealed class JobSchedule
     public string Description { get; private init; } = "";
 
     /// <summary>
-    /// An explanation with the unambiguous spelling if the schedule is easily misread, or <see langword="null"/>.
+    /// The error message if the schedule has two plausible meanings, or <see langword="null"/>. A user's schedule is
+    /// then rejected, but the <see cref="Text"/> that the cluster has stored keeps its meaning.
     /// </summary>
-    public string? Warning { get; private init; }
+    public string? Ambiguity { get; private init; }
 
     private bool IsCronInterval { get; init; }
 
@@ -63,8 +64,12 @@ internal sealed class JobSchedule
     /// <remarks><see cref="Text"/> does not show this rule.</remarks>
     /// <param name="timeZone">The time zone that the user specified, or <see langword="null"/>.</param>
     /// <param name="machineZone">The time zone to use if the user specified none.</param>
-    public static JobSchedule ParseCrontab(string schedule, string? timeZone, string machineZone, string job) =>
-        Parse(schedule, timeZone?.Trim() ?? "", timeZone is null ? machineZone : "", isCrontab: true, job);
+    /// <exception cref="FormatException">The schedule is invalid or ambiguous.</exception>
+    public static JobSchedule ParseCrontab(string schedule, string? timeZone, string machineZone, string job)
+    {
+        JobSchedule parsed = Parse(schedule, timeZone?.Trim() ?? "", timeZone is null ? machineZone : "", isCrontab: true, job);
+        return parsed.Ambiguity is { } ambiguity ? throw new FormatException(ambiguity) : parsed;
+    }
 
     /// <summary>
     /// Returns the first occurrence after <paramref name="time"/>, or <see langword="null"/> if there is none.
@@ -159,27 +164,33 @@ internal sealed class JobSchedule
         return new JobSchedule(duration, [], interval, zone)
         {
             Description = ScheduleDescriber.DescribeInterval(interval),
-            Warning = ScheduleDescriber.WarnOfInterval(duration, interval, hasEvery, hasZone ? zone : TimeZoneInfo.Utc),
+            Ambiguity = DescribeAmbiguity(text, ScheduleAmbiguityDetector.FindInInterval(duration, interval, hasEvery, hasZone ? zone : TimeZoneInfo.Utc)),
         };
     }
 
-    private static JobSchedule OfCron(string text, string zoneName, TimeZoneInfo zone, bool isCrontab, string job)
+    private static JobSchedule OfCron(string written, string zoneName, TimeZoneInfo zone, bool isCrontab, string job)
     {
-        string[] fields = text.Split(' ');
-        if (text.Length == 0)
+        string[] fields = written.Split(' ');
+        if (written.Length == 0)
             throw new FormatException($"Schedule is required. Specify a cron expression or an interval, such as {Examples}.");
-        if (!text.StartsWith('@') && fields.Length is not (5 or 6))
+        if (fields[0].Split('=') is ["CRON_TZ" or "TZ", var prefixedZone])
+            throw new FormatException($"Schedule \"{written}\" is invalid. Remove \"{fields[0]}\", and set the job's time zone to \"{prefixedZone}\".");
+        // Quartz ends with an optional year.
+        bool hasYear = fields is [_, _, _, _, _, _, "*"];
+        if (hasYear)
+            fields = fields[..^1];
+        if (!written.StartsWith('@') && fields.Length is not (5 or 6))
         {
-            string hint = fields.Length == 7 ? " The seventh field of Quartz (the year) is not supported." : "";
+            string hint = fields.Length == 7 ? " The seventh field of Quartz (the year) can only be \"*\"." : "";
             throw new FormatException(
-                $"Schedule \"{text}\" is invalid. A cron expression has five fields (minute, hour, day of the month, month, day of the week), or six "
+                $"Schedule \"{written}\" is invalid. A cron expression has five fields (minute, hour, day of the month, month, day of the week), or six "
                     + $"with the second first.{hint} Examples: {Examples}.");
         }
         // A plus sign before the day of the week states that a day must match both day fields.
         bool hasPlus = fields.Length > 1 && fields[^1].StartsWith('+');
         if (hasPlus)
             fields[^1] = fields[^1][1..];
-        text = string.Join(' ', fields);
+        string text = string.Join(' ', fields);
         // Like cron, treat a day field that starts with an asterisk as unrestricted.
         bool isDayAmbiguous = !hasPlus && fields is [_, _, .., [not ('*' or '?'), ..], _, [not ('*' or '?'), ..]];
         bool isEitherDay = isDayAmbiguous && isCrontab && fields.Length == 5;
@@ -195,10 +206,12 @@ internal sealed class JobSchedule
         return new JobSchedule(isUtc ? text : $"{text} {zoneName}", crons, null, zone)
         {
             Description = $"{ScheduleDescriber.DescribeCron(fields, isEitherDay)} ({(isUtc ? "UTC" : zoneName)})",
-            Warning = ScheduleDescriber.WarnOfCron(fields, isDayAmbiguous && !isEitherDay),
+            Ambiguity = DescribeAmbiguity(written, ScheduleAmbiguityDetector.FindInCron(fields, hasPlus, isDayAmbiguous && !isEitherDay, hasYear)),
             IsCronInterval = NegativeDaylightSaving.IsInterval(fields),
         };
     }
+
+    private static string? DescribeAmbiguity(string text, string? spellings) => spellings is null ? null : $"Schedule \"{text}\" is ambiguous. {spellings}";
 
     private static CronExpression ParseCron(string text, string job)
     {
@@ -221,7 +234,7 @@ internal sealed class JobSchedule
         {
             // Keep only the end of the Cronos message, which names the invalid field and its allowed values.
             string problem = e.Message[(e.Message.IndexOf(". ", StringComparison.Ordinal) + 1)..].Trim();
-            throw new FormatException($"Schedule \"{text}\" is not a valid cron expression. {problem}{ScheduleDescriber.HintForAws(fields)}", e);
+            throw new FormatException($"Schedule \"{text}\" is not a valid cron expression. {problem}{ScheduleAmbiguityDetector.HintForAws(fields)}", e);
         }
     }
 

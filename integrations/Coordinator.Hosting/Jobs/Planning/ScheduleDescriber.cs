@@ -1,12 +1,10 @@
 using System.Globalization;
-using System.Text.RegularExpressions;
 
 namespace Coordinator.Hosting.Planning;
 
-/// <summary>Describes schedules in words, and explains the forms that other schedulers read differently.</summary>
-internal static partial class ScheduleDescriber
+/// <summary>Describes schedules in words.</summary>
+internal static class ScheduleDescriber
 {
-    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
     private static readonly TimeSpan Day = TimeSpan.FromDays(1);
 
     /// <summary>Converts a time of day such as <c>02:00</c> to a cron expression.</summary>
@@ -38,57 +36,6 @@ internal static partial class ScheduleDescriber
         return $"{time} {days}{(IsAny(month) ? "" : $" in month {month}")}";
     }
 
-    /// <summary>Returns a warning for an interval that is easily misread, or <see langword="null"/>.</summary>
-    /// <param name="hasEvery">Whether the schedule explicitly declares an interval with <c>@every</c>.</param>
-    /// <param name="zone">The time zone that the user specified, or UTC.</param>
-    public static string? WarnOfInterval(string text, TimeSpan interval, bool hasEvery, TimeZoneInfo zone)
-    {
-        string means = $"\"{text}\" means {DescribeInterval(interval)}";
-        string keep = $"To keep this meaning, write \"@every {Format(interval)}\".";
-        if (CapitalM().IsMatch(text))
-            return $"{means}, because M means minutes. {keep} For months, write \"@monthly\" or a cron expression.";
-        if (hasEvery)
-            return null;
-        int colons = text.Count(c => c == ':');
-        if (interval < Day && (colons == 1 || (colons == 2 && interval >= Hour)))
-            return $"{means}. {keep} For a daily time, write \"{CronOf(interval)}\".";
-        if (colons == 1)
-            return $"{means}. {keep}";
-        if (!Divides(interval, Day))
-        {
-            string cron = interval < Day && Divides(Hour, interval) ? $"\"0 */{interval.Hours} * * *\"" : "a cron expression";
-            return $"{means}, not from midnight or from the start of the application. {keep} For fixed times, write {cron}.";
-        }
-        bool isZoneIgnored = !Divides(interval, zone.BaseUtcOffset) || (zone.SupportsDaylightSavingTime && !Divides(interval, Hour));
-        return isZoneIgnored ? $"{means}, because an interval ignores the time zone. {keep} For local times, write a cron expression." : null;
-    }
-
-    /// <summary>Returns a warning for a cron expression that is easily misread, or <see langword="null"/>.</summary>
-    /// <param name="needsBothDays">Whether a day must match both day fields, unlike in cron.</param>
-    public static string? WarnOfCron(string[] fields, bool needsBothDays)
-    {
-        string means = $"\"{string.Join(' ', fields)}\" means {DescribeCron(fields, isEitherDay: false)}";
-        if (HintForAws(fields) is { Length: > 0 } hint)
-            return $"{means}.{hint} To keep the current meaning, replace \"?\" with \"*\".";
-        if (needsBothDays)
-        {
-            return $"{means}. In a crontab, only one of the two day fields must match. "
-                + $"To keep this meaning, write \"{string.Join(' ', fields[..^1])} +{fields[^1]}\". For the crontab meaning, register one job per day field.";
-        }
-        return fields is [_, _, _, "?", _, [>= '0' and <= '9', ..]]
-            ? $"{means}, where 1 is Monday. In Quartz, 1 is Sunday. Write the day's name instead, such as MON."
-            : null;
-    }
-
-    /// <summary>
-    /// Returns advice that starts with a space if the fields are in the format of AWS, or an empty string. AWS has no
-    /// field for the second, ends with the year, and requires a question mark in one of the day fields.
-    /// </summary>
-    public static string HintForAws(string[] fields) => fields is [_, _, "?", _, _, _] or [_, _, _, _, "?", _]
-        ? $" The first of six fields is the second. If this is an AWS expression, write \"{string.Join(' ', fields[..5]).Replace('?', '*')}\""
-            + (fields[4].Any(char.IsAsciiDigit) ? ", but with a day name such as MON, because 1 is Sunday in AWS." : ".")
-        : "";
-
     private static string DescribeMacro(string macro) => macro.ToUpperInvariant() switch
     {
         "@EVERY_SECOND" => "every second",
@@ -107,17 +54,14 @@ internal static partial class ScheduleDescriber
 
     private static bool IsAny(string field) => field is "*" or "?";
 
-    private static bool Divides(TimeSpan part, TimeSpan whole) => whole.Ticks % part.Ticks == 0;
+    public static bool Divides(TimeSpan part, TimeSpan whole) => whole.Ticks % part.Ticks == 0;
 
-    private static string CronOf(TimeSpan time) => $"{(time.Seconds == 0 ? "" : $"{time.Seconds} ")}{time.Minutes} {time.Hours} * * *";
+    public static string CronOf(TimeSpan time) => $"{(time.Seconds == 0 ? "" : $"{time.Seconds} ")}{time.Minutes} {time.Hours} * * *";
 
-    private static string Format(TimeSpan interval)
+    public static string Format(TimeSpan interval)
     {
         (int Count, string Unit)[] parts =
             [(interval.Days, "d"), (interval.Hours, "h"), (interval.Minutes, "m"), (interval.Seconds, "s"), (interval.Milliseconds, "ms")];
         return string.Concat(parts.Where(part => part.Count > 0).Select(part => $"{part.Count}{part.Unit}"));
     }
-
-    [GeneratedRegex(@"^\d+ ?M$")]
-    private static partial Regex CapitalM();
 }
