@@ -221,7 +221,8 @@ public sealed class CoordinatorClientOptions
             if (!ServerEndpointParser.IsValid(endpoint))
             {
                 throw new ArgumentException(
-                    $"{nameof(Endpoints)}: \"{endpoint}\" is not a valid http or https address. Use an address such as {DefaultEndpoint}.");
+                    $"{nameof(Endpoints)}: {Settings.SettingReader.Quote(endpoint)} is not a valid http or https address. "
+                    + $"Use an address such as {DefaultEndpoint}.");
             }
         }
         Require(SessionTtl >= Limits.TtlMin && SessionTtl <= Limits.TtlMax, nameof(SessionTtl), DurationFormat.Of(SessionTtl),

@@ -13,25 +13,41 @@ internal static class OptionsBinder
     /// <summary>Applies a section to the options.</summary>
     /// <returns>All problems with the section, each of which names its setting.</returns>
     public static IReadOnlyList<string> Bind<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
-        IConfigurationSection section, T options) => Bind(new SettingReader(section), options, minNumber: int.MinValue);
+        IConfigurationSection section, T options)
+    {
+        SettingReader settings = new(section);
+        BindProperties(settings, options, minNumber: int.MinValue, skipped: []);
+        settings.CheckForUnknownKeys();
+        return settings.Problems;
+    }
 
-    /// <summary>Applies the section to the options.</summary>
+    /// <summary>Applies a section to the options of a client.</summary>
     /// <param name="sources">The configuration that contains the section, if it is known.</param>
+    /// <param name="hostsCoordinator">Whether the application's own host checks the keys of its section.</param>
     /// <returns>All problems in the section, each naming its setting.</returns>
-    public static IReadOnlyList<string> BindClient(IConfigurationSection section, CoordinatorClientOptions options, IConfigurationRoot? sources)
+    public static IReadOnlyList<string> BindClient(
+        IConfigurationSection section, CoordinatorClientOptions options, IConfigurationRoot? sources, bool hostsCoordinator = false)
     {
         SettingReader settings = new(section);
         foreach (string endpoint in settings.LaterList(nameof(options.Endpoints), sources))
             options.Endpoints.Add(endpoint);
-        IReadOnlyList<string> problems = Bind(settings, options, minNumber: 0);
+        BindProperties(settings, options, minNumber: 0, skipped: []);
         options.CertificateAuthority = settings.Path(nameof(options.CertificateAuthority)) ?? options.CertificateAuthority;
-        return problems;
+        settings.CheckForUnknownKeys(key => CoordinatorSectionKeys.IsSection(section.Path) && (hostsCoordinator || IsOfHost(key)));
+        return settings.Problems;
+
+        // A client that ignored a mistaken address would connect to the default endpoint.
+        bool IsOfHost(string key) => CoordinatorSectionKeys.IsOfAnyHost(key) && (options.Endpoints.Count > 0 || !CoordinatorSectionKeys.ResemblesEndpoint(key));
     }
 
-    private static IReadOnlyList<string> Bind<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
-        SettingReader settings, T options, int minNumber)
+    /// <summary>Sets the options of a client whose application hosts Coordinator. The caller checks the keys.</summary>
+    public static void BindHostedClient(SettingReader settings, CoordinatorClientOptions options) =>
+        BindProperties(settings, options, minNumber: 0, skipped: CoordinatorSectionKeys.OfRemoteClients);
+
+    private static void BindProperties<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
+        SettingReader settings, T options, int minNumber, string[] skipped)
     {
-        foreach (PropertyInfo option in typeof(T).GetProperties().Where(option => option.SetMethod is { IsPublic: true }))
+        foreach (PropertyInfo option in typeof(T).GetProperties().Where(option => option.SetMethod is { IsPublic: true } && !skipped.Contains(option.Name)))
         {
             string name = option.Name;
             object? value = option.GetValue(options) switch
@@ -48,7 +64,5 @@ internal static class OptionsBinder
             if (value is not null)
                 option.SetValue(options, value);
         }
-        settings.CheckForUnknownKeys();
-        return settings.Problems;
     }
 }

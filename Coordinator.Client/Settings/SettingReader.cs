@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using Microsoft.Extensions.Configuration;
 
 namespace Coordinator.Client.Settings;
@@ -7,7 +8,7 @@ namespace Coordinator.Client.Settings;
 /// Reads typed values from a configuration section and collects errors. An invalid value is reported once and replaced
 /// by its default, so that the caller can report all errors together at the end.
 /// </summary>
-internal sealed class SettingReader(IConfigurationSection section)
+internal sealed partial class SettingReader(IConfigurationSection section)
 {
     private readonly HashSet<string> _known = new(StringComparer.OrdinalIgnoreCase);
     private readonly Dictionary<string, object?> _defaults = [];
@@ -159,20 +160,32 @@ internal sealed class SettingReader(IConfigurationSection section)
     }
 
     /// <summary>Reports every key that has not been read as unknown. Call this method last.</summary>
-    public void CheckForUnknownKeys()
+    /// <param name="isForeign">Returns whether a key, relative to the section, belongs to another reader.</param>
+    public void CheckForUnknownKeys(Func<string, bool>? isForeign = null)
     {
         _problems.AddRange(RenamedOptions.FindProblems(section));
         foreach ((string path, string? value) in section.AsEnumerable(makePathsRelative: true))
         {
-            if (value is not null && !_known.Contains(path) && !RenamedOptions.IsOldName(path))
-            {
-                string names = string.Join(", ", _known.Where(name => !name.Any(char.IsDigit)).Order(StringComparer.Ordinal));
-                string beside = path.Contains("ConnectionString", StringComparison.OrdinalIgnoreCase)
-                    ? $" The connection string belongs in ConnectionStrings:{section.Path}, outside this section."
-                    : "";
-                AddProblem($"{section.Path}:{path} is not a known option.{beside} The options are: {names}.");
-            }
+            if (value is not null && !_known.Contains(path) && !RenamedOptions.IsOldName(path) && isForeign?.Invoke(path) != true)
+                AddProblem(DescribeUnknownKey(path));
         }
+    }
+
+    /// <summary>Quotes a rejected value, unless it might be a secret that was assigned to the wrong key.</summary>
+    public static string Quote(string text) => SecretSettingDetector.Holds("value", text) || RandomToken().IsMatch(text)
+        ? SecretSettingDetector.Hidden
+        : $"\"{text}\"";
+
+    private string DescribeUnknownKey(string path)
+    {
+        string[] names = [.. _known.Where(name => !name.Any(char.IsDigit)).Order(StringComparer.Ordinal)];
+        string advice = "";
+        if (path.Contains("ConnectionString", StringComparison.OrdinalIgnoreCase))
+            advice = $" The connection string belongs in ConnectionStrings:{section.Path}, outside this section.";
+        else if (NameSuggester.FindNearest(path, names) is { } nearest)
+            advice = $" Did you mean {section.Path}:{nearest}?";
+
+        return $"{section.Path}:{path} is not a known option.{advice} Correct or remove the key. The options are: {string.Join(", ", names)}.";
     }
 
     private static string Describe(TimeSpan span) =>
@@ -193,7 +206,7 @@ internal sealed class SettingReader(IConfigurationSection section)
             return (T)value;
         }
 
-        AddProblem($"{section.Path}:{key} is \"{text}\", which is not valid. Expected {allowed}.");
+        AddProblem($"{section.Path}:{key} is {Quote(text)}, which is not valid. Expected {allowed}.");
         return defaultValue;
     }
 
@@ -205,4 +218,8 @@ internal sealed class SettingReader(IConfigurationSection section)
 
     private static IReadOnlyList<string> ItemsOf(string? text) =>
         [.. (text ?? "").Split([',', ';']).Select(SettingValueNormalizer.Clean).Where(item => item.Length > 0)];
+
+    /// <summary>Matches a long word with a letter and a digit, as in a key or an access token.</summary>
+    [GeneratedRegex("(?=[A-Za-z0-9]*[A-Za-z])(?=[A-Za-z0-9]*[0-9])[A-Za-z0-9]{16}")]
+    private static partial Regex RandomToken();
 }

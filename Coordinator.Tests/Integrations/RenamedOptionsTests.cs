@@ -4,6 +4,7 @@ using Coordinator.Configuration;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Integrations;
@@ -23,8 +24,8 @@ public sealed class RenamedOptionsTests
 
         Assert.Equal([expected], OptionsBinder.BindClient(section, new CoordinatorClientOptions(), configuration));
         Assert.Equal([expected], OptionsBinder.Bind(section, new LeaderServiceOptions()));
-        AssertRejects(() => new CoordinatorSectionBinder(configuration).BindClient(new()));
-        AssertRejects(() => new CoordinatorSectionBinder(configuration).LogProblems(NullLogger.Instance));
+        using ServiceProvider services = new ServiceCollection().BuildServiceProvider();
+        AssertRejects(() => new CoordinatorSectionBinder(configuration).Validate(services, NullLogger.Instance));
         AssertRejects(() => new ConfigurationBuilder().AddConfiguration(configuration).AddCoordinator("app/").Build());
 
         void AssertRejects(Action bind) => Assert.Contains(expected, Assert.ThrowsAny<Exception>(bind).Message, StringComparison.Ordinal);

@@ -83,7 +83,7 @@ public static class CoordinatorSiloHostingExtensions
         });
         if (DesignTimeDetector.IsActive)
             return builder;
-        services.AddSingleton(provider => reader.Read(provider.GetRequiredService<IConfiguration>(), InApplicationRegistration.LogOf(provider)));
+        services.AddSingleton(provider => reader.Read(provider.GetRequiredService<IConfiguration>(), InApplicationRegistration.LogOf(provider), provider));
         services.AddHostedService<ApplicationSiloConnector>();
         return CoordinatorSiloBuilderExtensions.AddToApplication(builder, bypassesFilters: true);
     }

@@ -16,7 +16,8 @@ internal sealed class OrleansGroupOptionsReader(
     public static InstanceOptions DatabaseOf(OrleansGroupOptions options) =>
         new() { ConnectionString = options.ConnectionString, Login = options.Login };
 
-    public OrleansGroupOptions Read(IConfiguration configuration, ILogger log)
+    /// <param name="services">The application's services, or null to skip the check of the section's keys.</param>
+    public OrleansGroupOptions Read(IConfiguration configuration, ILogger log, IServiceProvider? services = null)
     {
         InstanceOptions storage = new();
         connect(storage, configuration);
@@ -37,7 +38,8 @@ internal sealed class OrleansGroupOptionsReader(
                 Folder = InstanceFolderResolver.MarkersIn(InstanceFolderResolver.Choose(storage, database.ConnectionString, log)),
             },
         };
-        section.LogProblems(log);
+        if (services is not null)
+            section.Validate(services, log);
         options = configure?.Invoke(options) ?? options;
         options.Validate();
         options = options with { Replica = options.Replica with { MaxConfigurationMiB = storage.MaxConfigurationMiB } };

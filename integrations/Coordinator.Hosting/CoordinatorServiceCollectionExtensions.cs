@@ -95,7 +95,10 @@ public static class CoordinatorServiceCollectionExtensions
         string name = key ?? Options.DefaultName;
         OptionsBuilder<CoordinatorClientOptions> options = services.AddOptions<CoordinatorClientOptions>(name).ValidateOnStart();
         if (section is not null)
-            options.Configure<IServiceProvider>((read, provider) => Read(section, provider.GetService<IConfiguration>() as IConfigurationRoot, name, read));
+        {
+            services.AddSingleton(new BoundSection(section.Path));
+            options.Configure<IServiceProvider>((read, provider) => Read(section, provider, name, read));
+        }
         if (configure is not null)
             options.Configure(configure);
         options.PostConfigure<ILoggerFactory>((read, loggers) => read.LoggerFactory ??= loggers);
@@ -111,9 +114,12 @@ public static class CoordinatorServiceCollectionExtensions
         return services;
     }
 
-    private static void Read(IConfigurationSection section, IConfigurationRoot? sources, string name, CoordinatorClientOptions options)
+    private static void Read(IConfigurationSection section, IServiceProvider services, string name, CoordinatorClientOptions options)
     {
-        IReadOnlyList<string> problems = OptionsBinder.BindClient(section, options, sources);
+        // Only an application that hosts Coordinator has this service.
+        bool hostsCoordinator = services.GetService<OutageSignal>() is not null;
+        IReadOnlyList<string> problems = OptionsBinder.BindClient(
+            section, options, services.GetService<IConfiguration>() as IConfigurationRoot, hostsCoordinator);
         if (problems.Count > 0)
             throw new OptionsValidationException(name, typeof(CoordinatorClientOptions), problems);
     }

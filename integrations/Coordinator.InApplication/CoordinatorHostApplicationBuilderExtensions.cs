@@ -23,7 +23,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
     /// <remarks>
     /// No separate server is needed. The application's instances find each other through their PostgreSQL database and
     /// store their state in it. Make the same call in every instance. If the connection string is missing, the
-    /// application fails to start. Options that code does not set come from the <c>Coordinator</c> section.
+    /// application fails to start. Options that code does not set come from the <c>Coordinator</c> section, in which an
+    /// unknown key or an invalid value also fails the startup.
     /// </remarks>
     /// <param name="builder">The host application builder.</param>
     /// <param name="connectionName">

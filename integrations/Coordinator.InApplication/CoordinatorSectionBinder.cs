@@ -2,9 +2,11 @@ using System.Net;
 using System.Net.NetworkInformation;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
+using Coordinator.Hosting;
 using Coordinator.Server.Access;
 using Coordinator.Server.Instances;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -13,63 +15,20 @@ namespace Coordinator.InApplication;
 
 /// <summary>
 /// Binds the <c>Coordinator</c> configuration section of an application that hosts Coordinator. Invariant: an unknown
-/// key or invalid value causes only a warning, but the old name of a renamed option is an error.
+/// key or invalid value fails the startup.
 /// </summary>
 internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
 {
-    private const string Name = "Coordinator";
+    private const string Name = CoordinatorSectionKeys.Section;
+    private const string AddressAdvice = "Correct or remove the key, or set any other address in code.";
 
     public SettingReader Reader { get; } = new(configuration.GetSection(Name));
 
-    /// <exception cref="OptionsValidationException">The section uses the old name of a renamed option.</exception>
+    /// <exception cref="OptionsValidationException">A client option has an invalid value.</exception>
     public void BindClient(CoordinatorClientOptions options)
     {
-        if (RenamedOptions.FindProblems(configuration.GetSection(Name)) is { Count: > 0 } problems)
-            throw new OptionsValidationException(Options.DefaultName, typeof(CoordinatorClientOptions), problems);
-
-        Bind(nameof(options.SessionTtl), options.SessionTtl, Reader.Duration, value => options.SessionTtl = value);
-        Bind(nameof(options.MaxWindDown), options.MaxWindDown, Reader.Duration, value => options.MaxWindDown = value);
-        Bind(nameof(options.RequestTimeout), options.RequestTimeout, Reader.Duration, value => options.RequestTimeout = value);
-        Bind(nameof(options.DriftMargin), options.DriftMargin, Reader.Duration, value => options.DriftMargin = value);
-        Bind(nameof(options.DriftMarginRatio), options.DriftMarginRatio, Reader.Ratio, value => options.DriftMarginRatio = value);
-        Bind(nameof(options.ExpiresSessionsOnExit), options.ExpiresSessionsOnExit, Reader.Flag, value => options.ExpiresSessionsOnExit = value);
-        Bind(nameof(options.RejectDeadlocks), options.RejectDeadlocks, Reader.Flag, value => options.RejectDeadlocks = value);
-        Bind(nameof(options.ClientName), options.ClientName, Reader.Text, value => options.ClientName = value);
-        Bind(nameof(options.Labels), options.Labels, (key, _) => Reader.OptionalText(key), value => options.Labels = value);
-        options.MaxOpenRequests = Reader.Number(nameof(options.MaxOpenRequests), options.MaxOpenRequests, 1, options.MaxOpenRequests);
-
-        void Bind<T>(string key, T before, Func<string, T, T> read, Action<T> assign)
-        {
-            assign(read(key, before));
-            try
-            {
-                options.Validated();
-            }
-            catch (ArgumentException e)
-            {
-                assign(before);
-                Reader.AddProblem($"{Name}:{key} is not valid. {e.Message.ReplaceLineEndings(" ")}");
-            }
-        }
-    }
-
-    /// <summary>Restores the default of a configured value that conflicts with a value from code.</summary>
-    public void ResolveConflicts(CoordinatorClientOptions options, ILogger log)
-    {
-        if (options.DriftMargin <= options.SessionTtl / 4)
-            return;
-        CoordinatorClientOptions defaults = new(), configured = new();
-        BindClient(configured);
-        if (options.DriftMargin == configured.DriftMargin && configured.DriftMargin != defaults.DriftMargin)
-        {
-            options.DriftMargin = defaults.DriftMargin;
-            InstanceLogMessages.SettingIgnored(log, $"{Name}:DriftMargin must be at most a quarter of the SessionTtl that is set in code.");
-        }
-        else if (options.SessionTtl == configured.SessionTtl && configured.SessionTtl != defaults.SessionTtl)
-        {
-            options.SessionTtl = defaults.SessionTtl;
-            InstanceLogMessages.SettingIgnored(log, $"{Name}:SessionTtl must be at least four times the DriftMargin that is set in code.");
-        }
+        OptionsBinder.BindHostedClient(Reader, options);
+        ThrowIfInvalid();
     }
 
     public void BindStorage(InstanceOptions options, IHostEnvironment? environment)
@@ -96,18 +55,42 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
         if (IPAddress.TryParse(text, out IPAddress? address) && (address.Equals(options.Address) || IsOwnNetworkAddress(address)))
             options.Address ??= address;
         else
-            Reader.AddProblem($"{Name}:Address is \"{text}\", which is not a non-loopback IP address of this machine. Set any other address in code.");
+            Reader.AddProblem($"{Name}:Address is {SettingReader.Quote(text)}, which is not a non-loopback IP address of this machine. {AddressAdvice}");
     }
 
-    /// <summary>Logs the invalid values, and the keys that match no client option or bound option.</summary>
-    public void LogProblems(ILogger log)
+    /// <summary>Checks the whole section after the host has bound its options, and logs other hosts' keys.</summary>
+    /// <exception cref="OptionsValidationException">The section has an unknown key or an invalid value.</exception>
+    public void Validate(IServiceProvider services, ILogger log)
     {
-        BindClient(new());
+        OptionsBinder.BindHostedClient(Reader, new());
         // This read marks the keys as known. The silo reports an unusable key file.
         _ = new ConfiguredSecretOptions(Reader);
-        Reader.CheckForUnknownKeys();
-        foreach (string problem in Reader.Problems)
-            InstanceLogMessages.SettingIgnored(log, problem);
+
+        BoundSection[] bound = [.. services.GetServices<BoundSection>().Where(section => !CoordinatorSectionKeys.IsSection(section.Path))];
+        List<string> ofOtherHosts = [];
+        Reader.CheckForUnknownKeys(IsForeign);
+        ThrowIfInvalid();
+
+        foreach (string key in ofOtherHosts)
+            InstanceLogMessages.SettingIgnored(log, $"{Name}:{key} applies only to another kind of Coordinator host.");
+
+        bool IsForeign(string key)
+        {
+            bool isNested = bound.Any(section => $"{Name}:{key}".StartsWith($"{section.Path}:", StringComparison.OrdinalIgnoreCase));
+            if (isNested || CoordinatorSectionKeys.StartsWithAny(key, CoordinatorSectionKeys.OfRemoteClients))
+                return true;
+            if (!CoordinatorSectionKeys.IsOfAnyHost(key) || CoordinatorSectionKeys.StartsWithAny(key, Reader.Names))
+                return false;
+
+            ofOtherHosts.Add(key);
+            return true;
+        }
+    }
+
+    private void ThrowIfInvalid()
+    {
+        if (Reader.Problems.Count > 0)
+            throw new OptionsValidationException(Options.DefaultName, typeof(CoordinatorClientOptions), Reader.Problems);
     }
 
     private static bool IsOwnNetworkAddress(IPAddress address)
@@ -119,7 +102,7 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
         }
         catch (NetworkInformationException)
         {
-            // Some sandboxes hide the network interfaces. The caller logs that the address is ignored.
+            // Some sandboxes hide the network interfaces. Code can still set the address.
             return false;
         }
     }

@@ -47,8 +47,6 @@ internal static class InApplicationRegistration
         // Bind first, so that code takes precedence regardless of the order of the calls.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<CoordinatorClientOptions>>(provider => new ConfigureOptions<CoordinatorClientOptions>(
             options => new CoordinatorSectionBinder(provider.GetRequiredService<IConfiguration>()).BindClient(options))));
-        services.AddOptions<CoordinatorClientOptions>().PostConfigure<IConfiguration, IServiceProvider>(
-            (options, built, provider) => new CoordinatorSectionBinder(built).ResolveConflicts(options, LogOf(provider)));
     }
 
     public static ILogger LogOf(IServiceProvider services) => services.GetRequiredService<ILoggerFactory>().CreateLogger(InstanceLogMessages.Category);

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.ExceptionServices;
 using Coordinator.Client;
 using Coordinator.Client.Connection;
 using Coordinator.Client.Machine;
@@ -21,9 +22,9 @@ namespace Coordinator.InApplication;
 /// Orleans silo of the application.
 /// </summary>
 /// <remarks>
-/// A failure of the silo never fails the application's startup or stops the application. If the silo cannot continue,
-/// for example after a long process pause, a new silo replaces it. During shutdown, the silo keeps running until the
-/// application's other services have stopped.
+/// Only a mistake in the deployment fails the application's startup, and no failure stops the application. If the silo
+/// cannot continue, for example after a long process pause, a new silo replaces it. During shutdown, the silo keeps
+/// running until the application's other services have stopped.
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class InApplicationSiloHost(
@@ -46,6 +47,10 @@ internal sealed class InApplicationSiloHost(
     private Task? _runs;
     private Task _backgroundStart = Task.CompletedTask;
     private volatile bool _isStopped;
+    private volatile bool _isValidated;
+
+    // The rejection of the latest attempt, until an attempt is admitted.
+    private volatile ExceptionDispatchInfo? _rejection;
 
     // Create the InstanceDatabase only once. It detects later password changes only if it is created before the
     // connection string in the configuration changes for the first time.
@@ -69,10 +74,12 @@ internal sealed class InApplicationSiloHost(
 
     /// <summary>
     /// Starts the silo before the application's own hosted services, so that locks and settings are available to them.
-    /// If the database is rejected, or the silo is not ready within <see cref="InstanceLifecycle.MaxStart"/>,
+    /// If the database is unusable, or the silo is not ready within <see cref="InstanceLifecycle.MaxStart"/>,
     /// application startup continues and the first requests wait instead. With
     /// <see cref="InstanceOptions.StartInBackground"/>, application startup continues immediately.
     /// </summary>
+    /// <exception cref="OptionsValidationException">The configuration is invalid.</exception>
+    /// <exception cref="InstanceRejectedException">This instance is not allowed to join.</exception>
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
         // A build tool starts the host. Prevent the background services from starting the silo.
@@ -82,13 +89,25 @@ internal sealed class InApplicationSiloHost(
             return;
         }
 
-        LogConfigurationProblems();
-        Start();
+        try
+        {
+            ValidateConfiguration();
+            Start();
+            if (options.Value.StartInBackground)
+            {
+                _backgroundStart = CompleteStartAsync(_stopping.Token);
+                return;
+            }
 
-        if (options.Value.StartInBackground)
-            _backgroundStart = CompleteStartAsync(_stopping.Token);
-        else
             await CompleteStartAsync(cancellationToken);
+            _rejection?.Throw();
+        }
+        catch (Exception e) when (e is OptionsValidationException or InstanceRejectedException)
+        {
+            // A host that starts its services concurrently would wait for the startup tasks, which need a lock.
+            services.GetService<IHostApplicationLifetime>()?.StopApplication();
+            throw;
+        }
     }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -152,13 +171,18 @@ internal sealed class InApplicationSiloHost(
         await EndsWithinAsync(Runs, DisposeTimeout, CancellationToken.None);
     }
 
-    private void LogConfigurationProblems()
+    /// <exception cref="OptionsValidationException">The section has an unknown key or an invalid value.</exception>
+    private void ValidateConfiguration()
     {
+        if (_isValidated)
+            return;
+
         CoordinatorSectionBinder section = new(services.GetRequiredService<IConfiguration>());
         section.BindStorage(new(), environment: null);
         section.BindStart(new());
         section.BindNetwork(new() { Address = options.Value.Address });
-        section.LogProblems(_log);
+        section.Validate(services, _log);
+        _isValidated = true;
     }
 
     /// <summary>Waits for the silo for a limited time, and then lets the settings follow it.</summary>
@@ -219,9 +243,11 @@ internal sealed class InApplicationSiloHost(
             lifecycle.Apply((machine, now) => machine.OnStarting(now));
             try
             {
+                // A program can take a lock without starting its host.
+                ValidateConfiguration();
                 TimeSpan sessionTtl = services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue.SessionTtl;
                 run ??= new InstanceSiloRunner(options.Value, interfaces.Value, sessionTtl, Database, lifecycle, availability, loggers, _stopping.Token);
-                await run.RunAttemptAsync();
+                await run.RunAttemptAsync(admitted: () => _rejection = null);
             }
             // Orleans reports a canceled start in many ways, and none of them is a failure.
             catch (Exception) when (_stopping.IsCancellationRequested)
@@ -230,6 +256,7 @@ internal sealed class InApplicationSiloHost(
             }
             catch (Exception e)
             {
+                _rejection = e is InstanceRejectedException ? ExceptionDispatchInfo.Capture(e) : null;
                 failure = InstanceFailureClassifier.Classify(e);
             }
             // Add jitter, so that instances do not all retry at once after a shared failure.

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Coordinator.Client.Settings;
 using Coordinator.Installation;
 using Microsoft.Extensions.Configuration.CommandLine;
 using Microsoft.Extensions.Configuration.EnvironmentVariables;
@@ -149,25 +150,7 @@ internal sealed partial class UnusedSettingsDetector
     private static bool IsNear(string given, string meant)
     {
         string one = Letters(given), other = Letters(meant);
-        return Math.Abs(one.Length - other.Length) <= MaxEditDistance && EditDistance(one, other) is > 0 and <= MaxEditDistance;
-    }
-
-    /// <summary>Returns the Levenshtein distance: the number of deleted, inserted or substituted letters.</summary>
-    private static int EditDistance(string one, string other)
-    {
-        int[] row = [.. Enumerable.Range(0, other.Length + 1)];
-        for (int i = 1; i <= one.Length; i++)
-        {
-            int diagonal = row[0];
-            row[0] = i;
-            for (int j = 1; j <= other.Length; j++)
-            {
-                int exchanged = diagonal + (one[i - 1] == other[j - 1] ? 0 : 1);
-                diagonal = row[j];
-                row[j] = Math.Min(exchanged, Math.Min(row[j], row[j - 1]) + 1);
-            }
-        }
-        return row[^1];
+        return Math.Abs(one.Length - other.Length) <= MaxEditDistance && NameSuggester.EditDistance(one, other) is > 0 and <= MaxEditDistance;
     }
 
     [GeneratedRegex(@"\d+")]

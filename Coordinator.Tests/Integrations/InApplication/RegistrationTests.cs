@@ -16,7 +16,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Npgsql;
 using Orleans;
 using Orleans.Hosting;
@@ -33,9 +32,7 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
     public async Task One_call_provides_options_settings_background_work_health_and_endpoints(bool inSilo)
     {
         string database = $"fresh{Guid.NewGuid():N}";
-        using NotedLogs logs = new();
         WebApplicationBuilder builder = Create(inSilo, Server.ConnectionString(database));
-        builder.Logging.AddProvider(logs);
         builder.Configuration.AddCoordinator("app/");
         TaskCompletionSource migrated = new();
         JobWork work = new();
@@ -47,7 +44,6 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
         await app.StartAsync();
 
         Assert.True(migrated.Task.IsCompleted);
-        Assert.Contains("Coordinator:Sessiontll is not", await logs.FirstAsync(4524).WaitAsync(WaitTimeout), StringComparison.Ordinal);
         await Of(app).Configuration.PutAsync("app/Shop/Currency", "EUR");
         using CancellationTokenSource timeout = new(WaitTimeout);
         while (app.Configuration["Shop:Currency"] != "EUR" || work.Runs.Count == 0
@@ -142,7 +138,7 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
         builder.Configuration.AddInMemoryCollection(
         [
             new("ConnectionStrings:shop", connectionString), new("Coordinator:DataFolder", Folder), new("Coordinator:SessionTtl", "1m17s"),
-            new("Coordinator:RequestTimeout", "1m"), new("Coordinator:ClientName", "from configuration"), new("Coordinator:Sessiontll", "1s"),
+            new("Coordinator:RequestTimeout", "1m"), new("Coordinator:ClientName", "from configuration"),
         ]);
         builder.Services.AddRouting().Configure<CoordinatorClientOptions>(options => options.ClientName = "from code");
         if (inSilo)

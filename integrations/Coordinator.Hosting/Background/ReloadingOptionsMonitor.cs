@@ -96,6 +96,7 @@ internal static class ReloadingOptionsExtensions
             builder.Services.AddSingleton(reloads);
         else
             builder.Services.AddSingleton(new ReloadingOptionsChangeSource<T>(reloads));
+        builder.Services.AddSingleton(new BoundSection(section.Path));
         builder.Configure(options =>
         {
             if (OptionsBinder.Bind(section, options) is { Count: > 0 } problems)

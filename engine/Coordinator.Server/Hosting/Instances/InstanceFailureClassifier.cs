@@ -2,6 +2,7 @@ using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Instances;
+using Microsoft.Extensions.Options;
 using Npgsql;
 
 namespace Coordinator.Server.Instances;
@@ -18,7 +19,7 @@ internal static class InstanceFailureClassifier
         StartupException { ExitCode: ExitCode.GroupNotStarted } => new(e.Message, InstanceFailureKind.ClusterRejected),
         StartupException { ExitCode: ExitCode.DeclaredDead } => new(e.Message, InstanceFailureKind.DeclaredDead),
         InstanceYieldedException => new(e.Message, InstanceFailureKind.Yielded),
-        DatabaseRefusedException => new(e.Message, InstanceFailureKind.DatabaseRejected),
+        DatabaseRefusedException or InstanceRejectedException or OptionsValidationException => new(e.Message, InstanceFailureKind.DatabaseRejected),
         PostgresException { SqlState: PostgresErrorCodes.InvalidPassword or PostgresErrorCodes.InvalidAuthorizationSpecification } =>
             new($"PostgreSQL rejected the login: {e.Message}.", InstanceFailureKind.DatabaseRejected),
         _ when DatabaseConnectionPool.IsFault(e) && e is not IOException =>

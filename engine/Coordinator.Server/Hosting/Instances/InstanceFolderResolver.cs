@@ -9,8 +9,8 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Chooses the local folder of an application instance. Invariant: a folder from the configuration, which earlier
-/// versions ignored, neither prevents the start nor replaces the durability marker in the default folder.
+/// Chooses the local folder of an application instance. Invariant: a folder from the configuration never replaces the
+/// durability marker in the default folder.
 /// </summary>
 internal static class InstanceFolderResolver
 {
@@ -21,7 +21,7 @@ internal static class InstanceFolderResolver
     public static string? Choose(InstanceOptions options, string[] defaults, ILogger log)
     {
         if (options is { DataFolder: { } wanted, IsDataFolderFromConfiguration: false })
-            return IsWritable(wanted) ? wanted : throw new IOException($"The folder {wanted} is not writable. Change or remove the DataFolder option.");
+            return IsWritable(wanted) ? wanted : throw NotWritable(wanted);
         string? folder = FindWritable(options.DataFolder, defaults, log);
         // A marker that cannot be updated is not enforced, because TrustStorage could never replace it.
         if (!HasMarkers(folder) && Array.Find(defaults, other => other != folder && HasMarkers(other)) is { } previous)
@@ -32,6 +32,9 @@ internal static class InstanceFolderResolver
     }
 
     public static string? MarkersIn(string? folder) => folder is null ? null : Path.GetFullPath(Path.Combine(folder, "witness"));
+
+    private static InstanceRejectedException NotWritable(string folder) =>
+        new($"The folder {folder} is not writable. Make it writable, or change or remove the DataFolder option (Coordinator:DataFolder).");
 
     private static bool HasMarkers(string? folder) => Directory.Exists(MarkersIn(folder));
 
@@ -51,7 +54,7 @@ internal static class InstanceFolderResolver
         if (FolderLock.WasTaken(wanted))
             return "that folder belongs to a standalone server";
         if (!IsWritable(wanted))
-            return "that folder is not writable";
+            throw NotWritable(wanted);
         string target = MarkersIn(wanted)!;
         if (MarkersIn(Array.Find(defaults, folder => HasMarkers(folder) && IsWritable(folder))) is not { } used || used == target)
             return null;

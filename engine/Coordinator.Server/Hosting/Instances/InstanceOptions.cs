@@ -92,7 +92,7 @@ public sealed class InstanceOptions
         set => (field, IsPortFromConfiguration) = (value, false);
     }
 
-    /// <summary>Whether an unusable <see cref="Port"/> causes only a warning.</summary>
+    /// <summary>Whether this instance selects a free port if <see cref="Port"/> is in use.</summary>
     internal bool IsPortFromConfiguration { get; set; }
 
     /// <summary>Gets or sets how the instances communicate with each other.</summary>
@@ -158,7 +158,7 @@ public sealed class InstanceOptions
         set => (field, IsDataFolderFromConfiguration) = (value, false);
     }
 
-    /// <summary>Whether an unusable <see cref="DataFolder"/> causes only a warning.</summary>
+    /// <summary>Whether <see cref="DataFolder"/> might have been set for a server on this machine.</summary>
     internal bool IsDataFolderFromConfiguration { get; set; }
 
     /// <summary>

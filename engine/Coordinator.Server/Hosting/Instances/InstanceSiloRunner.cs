@@ -35,12 +35,14 @@ internal sealed class InstanceSiloRunner(
     private MissingClusterPolicy Guard => field ??= new MissingClusterPolicy(database, Server.DurabilityMarker, lifecycle.IsResettable, _log);
 
     /// <summary>Runs a host until the connection mode changes, or until the database loses the cluster.</summary>
+    /// <param name="admitted">Called when the instance is allowed to use the database.</param>
     /// <exception cref="Exception">The host could not start or failed.</exception>
-    public async Task RunAttemptAsync()
+    public async Task RunAttemptAsync(Action? admitted = null)
     {
         try
         {
             TimeSpan admittedAt = await AdmitAsync();
+            admitted?.Invoke();
             database.Tables = _tables;
             await RunHostAsync(admittedAt);
         }
