@@ -34,7 +34,7 @@ internal sealed class ApplicationSiloConnector(
         }
         catch (Exception e) when (InstanceDatabase.IsMissing(e))
         {
-            await Database.CreateAsync(cancellationToken);
+            await Database.CreateAsync(settings.IsResettable, cancellationToken);
         }
         catch (PostgresException e) when (Database.Explain(e) is var explained && explained != e)
         {

@@ -9,7 +9,7 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using OrleansShop;
 
-// Set ConnectionStrings__shop. Then start three silos and an Orleans client, each in its own terminal:
+// Set ConnectionStrings__shop to an existing database. Then start three silos and a client, each in its own terminal:
 //   dotnet run -- --port 11111
 //   dotnet run -- --port 11112
 //   dotnet run -- --port 11113

@@ -3,6 +3,7 @@ using Npgsql;
 
 // A web application that hosts Coordinator in its own PostgreSQL database. Start any number of instances:
 //   export ConnectionStrings__shop='Host=127.0.0.1;Username=postgres;Password=…;Database=shop'
+//   dotnet run -- --environment Development    (Other environments need an existing database.)
 //   curl -X POST http://127.0.0.1:5000/orders/42/ship
 // samples/Shop.Tests contains its integration tests.
 WebApplicationBuilder builder = WebApplication.CreateBuilder(args);

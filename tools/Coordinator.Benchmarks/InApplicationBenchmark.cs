@@ -55,11 +55,12 @@ internal static class InApplicationBenchmark
 
     private static async Task<IHost[]> StartAsync(InstanceConnections way, PostgresServer server, string folder)
     {
+        string connectionString = await server.CreateDatabaseAsync($"instances_{way}");
         List<IHost> instances = [];
         for (int i = 0; i < 2; i++)
         {
             HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-            builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", server.ConnectionString($"instances_{way}"))]);
+            builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", connectionString)]);
             builder.AddCoordinator("shop", options => (options.Connections, options.DataFolder) = (way, Path.Combine(folder, "instances", $"{way}")));
             IHost instance = builder.Build();
             await instance.StartAsync();

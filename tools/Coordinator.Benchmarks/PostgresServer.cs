@@ -33,6 +33,16 @@ internal sealed record PostgresServer(string Folder, int Pid, string SocketFolde
         SslMode = SslMode.Disable,
     }.ConnectionString;
 
+    /// <summary>Creates a database, and returns its connection string.</summary>
+    public async Task<string> CreateDatabaseAsync(string name)
+    {
+        await using NpgsqlConnection connection = new($"{ConnectionString("postgres")};Pooling=false");
+        await connection.OpenAsync();
+        await using NpgsqlCommand create = new($"CREATE DATABASE \"{name}\"", connection);
+        await create.ExecuteNonQueryAsync();
+        return ConnectionString(name);
+    }
+
     /// <summary>
     /// Kills this PostgreSQL server if its silos left it running. Also deletes its socket folder, which remains after
     /// an unclean shutdown.

@@ -25,6 +25,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         string fresh = $"fresh{Guid.NewGuid():N}";
         TaskCompletionSource migrated = new();
         HostApplicationBuilder builder = Empty();
+        builder.Environment.EnvironmentName = Environments.Development;
         builder.Services.AddSingleton(migrated).AddStartupTask<Migration>("shop/migrate");
         builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", Server.ConnectionString(fresh))]);
         builder.AddCoordinator("shop", options => options.DataFolder = Folder);

@@ -32,7 +32,7 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
     public async Task One_call_provides_options_settings_background_work_health_and_endpoints(bool inSilo)
     {
         string database = $"fresh{Guid.NewGuid():N}";
-        WebApplicationBuilder builder = Create(inSilo, Server.ConnectionString(database));
+        WebApplicationBuilder builder = Create(inSilo, Server.ConnectionString(database), environment: "Testing");
         builder.Configuration.AddCoordinator("app/");
         TaskCompletionSource migrated = new();
         JobWork work = new();
@@ -51,7 +51,7 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
         {
             await Task.Delay(20, timeout.Token);
         }
-        using (ConfigurationManager next = Create(inSilo, Server.ConnectionString(database)).Configuration)
+        using (ConfigurationManager next = Create(inSilo, Server.ConnectionString(database), environment: "Testing").Configuration)
         {
             next.AddCoordinator("app/");
             Assert.Equal("EUR", next["Shop:Currency"]);
@@ -74,6 +74,25 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
         await app.StopAsync();
         Assert.True(Directory.Exists(Path.Combine(Folder, "witness")));
         await Server.DropDatabaseAsync(database);
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public async Task A_missing_database_fails_the_startup_in_production_and_is_not_created(bool inSilo, bool startsConcurrently)
+    {
+        string database = $"mistyped{Guid.NewGuid():N}";
+        WebApplicationBuilder builder = Create(inSilo, Server.ConnectionString(database));
+        builder.Configuration.AddCoordinator("app/");
+        builder.Services.AddSingleton(new TaskCompletionSource()).AddStartupTask<Migration>("shop/migrate")
+            .Configure<HostOptions>(options => options.ServicesStartConcurrently = startsConcurrently);
+        await using WebApplication app = builder.Build();
+
+        Exception rejection = await Assert.ThrowsAnyAsync<Exception>(() => app.StartAsync().WaitAsync(WaitTimeout));
+
+        Assert.Contains($"run: CREATE DATABASE \"{database}\"", rejection.Message, StringComparison.Ordinal);
+        Assert.True(await IsTrueAsync($"SELECT NOT EXISTS (SELECT FROM pg_database WHERE datname = '{database}')"));
     }
 
     [Theory]
@@ -131,9 +150,10 @@ public sealed class RegistrationTests(PostgresServer server) : InApplicationTest
             [.. databases.Values.Select(peer => InstanceDatabase.Of(new() { ConnectionString = peer }))], TimeSpan.FromMinutes(1), CancellationToken.None));
     }
 
-    private WebApplicationBuilder Create(bool inSilo, string? connectionString, Func<OrleansGroupOptions, OrleansGroupOptions>? configure = null)
+    private WebApplicationBuilder Create(
+        bool inSilo, string? connectionString, Func<OrleansGroupOptions, OrleansGroupOptions>? configure = null, string? environment = null)
     {
-        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new() { EnvironmentName = environment });
         builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
         builder.Configuration.AddInMemoryCollection(
         [

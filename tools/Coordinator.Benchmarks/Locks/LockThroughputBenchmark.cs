@@ -28,12 +28,12 @@ internal static class LockThroughputBenchmark
     }
 
     /// <summary>Compares the in-application locks of this build with those of another build.</summary>
-    public static Task CompareAsync(int rounds, PostgresPrimaryStandbyPair database, string baseline, CancellationToken stopped) => MeasureAsync(
+    public static async Task CompareAsync(int rounds, PostgresPrimaryStandbyPair database, string baseline, CancellationToken stopped) => await MeasureAsync(
         rounds, database,
         [
             new(LockImplementation.DistributedLock, LockImplementation.DistributedLock, database.ConnectionString),
             new(LockImplementation.InApplication, LockImplementation.InApplication, database.ConnectionString),
-            new(OtherBuild, LockImplementation.InApplication, $"{database.ConnectionString};Database=baseline", baseline),
+            new(OtherBuild, LockImplementation.InApplication, await database.CreateDatabaseAsync("baseline"), baseline),
         ],
         stopped);
 

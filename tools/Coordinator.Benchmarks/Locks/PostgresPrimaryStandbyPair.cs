@@ -97,6 +97,14 @@ internal sealed class PostgresPrimaryStandbyPair : IAsyncDisposable
         return (int)(await count.ExecuteScalarAsync())!;
     }
 
+    /// <summary>Creates another database with a unique name, and returns its connection string.</summary>
+    public async Task<string> CreateDatabaseAsync(string prefix)
+    {
+        string name = $"{prefix}_{Guid.NewGuid():N}";
+        await ExecuteAsync(ConnectionToDefault(_port), $"CREATE DATABASE {name}");
+        return ConnectionTo(_port, name);
+    }
+
     public async ValueTask DisposeAsync()
     {
         if (File.Exists(Path.Combine(_primary, "postmaster.pid")))

@@ -3,7 +3,6 @@ using System.Globalization;
 using Coordinator.Benchmarks.Compare;
 using Coordinator.Benchmarks.Locks;
 using Coordinator.InApplication;
-using Npgsql;
 
 namespace Coordinator.Benchmarks.Takeover;
 
@@ -75,7 +74,7 @@ internal static class BurstBenchmark
 
     private static async Task<Result> MeasureAsync(Row row, string? program, PostgresPrimaryStandbyPair database, CancellationToken stopped)
     {
-        string connectionString = new NpgsqlConnectionStringBuilder(database.ConnectionString) { Database = $"burst_{Guid.NewGuid():N}" }.ConnectionString;
+        string connectionString = await database.CreateDatabaseAsync("burst");
         Task<ApplicationProcess> StartAsync(bool bursts) => ApplicationProcess.StartBuildAsync(
             program, [ContainerBenchmarkApp.Command, connectionString, $"{row.Mode}", "0", bursts ? "work" : ""], database,
             ["env", "DOTNET_PROCESSOR_COUNT=1", .. ProcessIsolation.Launcher]);

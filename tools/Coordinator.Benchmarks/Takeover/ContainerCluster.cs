@@ -25,16 +25,15 @@ internal sealed class ContainerCluster(ContainerScenario scenario, InstanceConne
 
     private static readonly TimeSpan MaxRound = TimeSpan.FromMinutes(6);
 
-    private readonly string _connectionString =
-        new NpgsqlConnectionStringBuilder(database.ConnectionString) { Database = $"containers_{Guid.NewGuid():N}" }.ConnectionString;
-
     private readonly List<ApplicationProcess> _instances = [];
     private readonly List<CgroupCpuLimiter> _limits = [];
+    private string? _connectionString;
 
     /// <exception cref="NotSupportedException">This machine cannot run the scenario.</exception>
     public async Task<ContainerResult> RunRoundAsync(CancellationToken stopped)
     {
         await ProcessIsolation.CheckAsync(stopped);
+        _connectionString ??= await database.CreateDatabaseAsync("containers");
         return await PlayAsync(stopped).WaitAsync(MaxRound, stopped);
     }
 
@@ -77,7 +76,7 @@ internal sealed class ContainerCluster(ContainerScenario scenario, InstanceConne
     {
         // The runtime sizes its thread pool and garbage collector as it would in such a container.
         _instances.Add(await ApplicationProcess.StartBuildAsync(
-            program, [ContainerBenchmarkApp.Command, _connectionString, $"{mode}", drainSeconds.ToString(CultureInfo.InvariantCulture), work], database,
+            program, [ContainerBenchmarkApp.Command, _connectionString!, $"{mode}", drainSeconds.ToString(CultureInfo.InvariantCulture), work], database,
             ["env", "DOTNET_PROCESSOR_COUNT=1", .. ProcessIsolation.Launcher]));
         return _instances[^1];
     }

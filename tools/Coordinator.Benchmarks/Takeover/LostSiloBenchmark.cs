@@ -1,6 +1,5 @@
 using Coordinator.Benchmarks.Compare;
 using Coordinator.Benchmarks.Locks;
-using Npgsql;
 
 namespace Coordinator.Benchmarks.Takeover;
 
@@ -29,7 +28,7 @@ internal static class LostSiloBenchmark
 
     private static async Task MeasureAsync(string membership, int count, PostgresPrimaryStandbyPair database, CancellationToken stopped)
     {
-        NpgsqlConnectionStringBuilder connection = new(database.ConnectionString) { Database = $"lost_{Guid.NewGuid():N}" };
+        string connectionString = await database.CreateDatabaseAsync("lost");
         List<ApplicationProcess> silos = [];
         try
         {
@@ -37,7 +36,7 @@ internal static class LostSiloBenchmark
             {
                 stopped.ThrowIfCancellationRequested();
                 silos.Add(await ApplicationProcess.StartAsync(
-                    [StarvedSiloBenchmark.SiloCommand, connection.ConnectionString, $"{ServerProcess.FreePort()}", membership], database));
+                    [StarvedSiloBenchmark.SiloCommand, connectionString, $"{ServerProcess.FreePort()}", membership], database));
             }
             await Task.WhenAll(silos.Select(silo => silo.RequestAsync($"hold silos/{silo.Pid}"))).WaitAsync(stopped);
             await Task.Delay(BalancingTime, stopped);

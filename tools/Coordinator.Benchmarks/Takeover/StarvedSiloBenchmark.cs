@@ -6,7 +6,6 @@ using Coordinator.Benchmarks.Compare;
 using Coordinator.Benchmarks.Locks;
 using Coordinator.Grains.Orleans;
 using Microsoft.Extensions.Hosting;
-using Npgsql;
 using Orleans.Hosting;
 
 namespace Coordinator.Benchmarks.Takeover;
@@ -45,11 +44,11 @@ internal static class StarvedSiloBenchmark
 
         async Task<ApplicationProcess[]> StartAsync(string membership)
         {
-            NpgsqlConnectionStringBuilder connection = new(database.ConnectionString) { Database = $"starved_{Guid.NewGuid():N}" };
+            string connectionString = await database.CreateDatabaseAsync("starved");
             for (int i = 0; i < 3; i++)
             {
                 stopped.ThrowIfCancellationRequested();
-                silos.Add(await ApplicationProcess.StartAsync([SiloCommand, connection.ConnectionString, $"{ServerProcess.FreePort()}", membership], database));
+                silos.Add(await ApplicationProcess.StartAsync([SiloCommand, connectionString, $"{ServerProcess.FreePort()}", membership], database));
             }
             return [.. silos[^3..]];
         }

@@ -11,9 +11,9 @@ internal sealed class TakeoverAppProcessPair : IAsyncDisposable
     private readonly Func<int, Task<ApplicationProcess>> _startAtPort;
     private int _primary;
 
-    private TakeoverAppProcessPair(PostgresPrimaryStandbyPair database, int? ttl, bool isIsolated, string? program)
+    private TakeoverAppProcessPair(PostgresPrimaryStandbyPair database, string connectionString, int? ttl, bool isIsolated, string? program)
     {
-        ConnectionString = new NpgsqlConnectionStringBuilder(database.ConnectionString) { Database = $"takeover_{Guid.NewGuid():N}" }.ConnectionString;
+        ConnectionString = connectionString;
         _startAtPort = port => ApplicationProcess.StartBuildAsync(
             program, [TakeoverBenchmarkApp.Command, ConnectionString, $"{port}", $"{ttl}"], database, isIsolated ? ProcessIsolation.Launcher : []);
         _instances = [.. _ports.Select(_startAtPort)];
@@ -33,7 +33,7 @@ internal sealed class TakeoverAppProcessPair : IAsyncDisposable
     {
         if (isIsolated)
             await ProcessIsolation.CheckAsync(stopped);
-        TakeoverAppProcessPair pair = new(database, ttl, isIsolated, program);
+        TakeoverAppProcessPair pair = new(database, await database.CreateDatabaseAsync("takeover"), ttl, isIsolated, program);
         try
         {
             await Task.WhenAll(pair._instances);

@@ -130,18 +130,26 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
     }
 
     /// <summary>
-    /// Creates the application's database. In a new development environment, the database might not exist yet. The
-    /// application's migration cannot be relied on to create it, because the migration might need a Coordinator lock
-    /// first.
+    /// Creates the application's missing database in a development or test environment. The application's migration
+    /// cannot be relied on to create it, because the migration might need a Coordinator lock first.
     /// </summary>
-    /// <exception cref="DatabaseRefusedException">
-    /// The database user is not allowed to create the database. The message contains the statement for an administrator
-    /// to run.
+    /// <exception cref="InstanceRejectedException">
+    /// The environment is another one. A mistyped name would create a second cluster, which grants the same locks.
     /// </exception>
-    public async Task CreateAsync(CancellationToken cancellationToken)
+    /// <exception cref="DatabaseRefusedException">The database user is not allowed to create the database.</exception>
+    public async Task CreateAsync(bool isDevelopmentOrTest, CancellationToken cancellationToken)
     {
         NpgsqlConnectionStringBuilder server = new(ConnectionString);
         string name = new NpgsqlCommandBuilder().QuoteIdentifier(server.Database ?? server.Username ?? "");
+        string statement = $"CREATE DATABASE {name}"
+            + (server.Username is { Length: > 0 } user ? $" OWNER {new NpgsqlCommandBuilder().QuoteIdentifier(user)}" : "");
+        if (!isDevelopmentOrTest)
+        {
+            throw new InstanceRejectedException(
+                $"The database {name} does not exist on {server.Host}, and only development and test environments create one. Check the connection "
+                + $"string. On a developer's machine, set DOTNET_ENVIRONMENT to Development. For a first deployment, run: {statement}");
+        }
+
         server.Database = "postgres";
         await using ConnectionSource source = new(server.ConnectionString, Login, ConnectionProfile.SingleUse);
         try
@@ -157,7 +165,7 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
         {
             throw new DatabaseRefusedException(
                 $"The database {name} does not exist, and the application's user is not allowed to create it. "
-                + $"Ask a database administrator to run: CREATE DATABASE {name} OWNER {new NpgsqlCommandBuilder().QuoteIdentifier(server.Username ?? "")}", e);
+                + $"Ask a database administrator to run: {statement}", e);
         }
     }
 

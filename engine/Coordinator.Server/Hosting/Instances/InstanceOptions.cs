@@ -16,8 +16,8 @@ public sealed class InstanceOptions
     /// Gets or sets the connection string of the PostgreSQL database, which must be the same for all instances.
     /// </summary>
     /// <remarks>
-    /// PostgreSQL 14 or later is required. The user must be allowed to create schemas, unless Coordinator's schemas
-    /// already exist.
+    /// PostgreSQL 14 or later is required. The database must exist, except in development and test environments. The
+    /// user must be allowed to create schemas, unless Coordinator's schemas already exist.
     /// </remarks>
     /// <value>
     /// The default is the connection string whose name was passed to <c>AddCoordinator</c>, or an empty string.

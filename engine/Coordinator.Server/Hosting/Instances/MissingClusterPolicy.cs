@@ -64,7 +64,8 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
 
     private bool AcceptsAnyCluster => isResettable || (marker.TrustStorage && !_hasJoined);
 
-    /// <summary>Checks the database before each start of the silo, and creates the database if it is missing.</summary>
+    /// <summary>Checks the database before each start of the silo, and creates a missing one if allowed.</summary>
+    /// <exception cref="InstanceRejectedException">This instance is not allowed to use or create it.</exception>
     /// <exception cref="DatabaseRefusedException">The database has lost its cluster. It was not changed.</exception>
     public async Task AdmitAsync(ConnectionSource tables, CancellationToken cancellationToken)
     {
@@ -91,7 +92,7 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
             throw new DatabaseRefusedException($"The database {new NpgsqlConnectionStringBuilder(database.ConnectionString).Database} {problem}. {Advice}");
 
         if (found is null)
-            await database.CreateAsync(cancellationToken);
+            await database.CreateAsync(isResettable, cancellationToken);
         if (isResettable && Expected is { } former && former != found?.ClusterId)
             InstanceLogMessages.DatabaseWasReset(log);
 
