@@ -42,14 +42,6 @@ public sealed class InstanceLifecycleTests
     }
 
     [Fact]
-    public void A_development_instance_that_has_yielded_leaves_the_other_environment_a_minute_to_join()
-    {
-        _machine = new InstanceLifecycle(isResettable: true);
-        Assert.Equal(60, RunAttempt(new InstanceFailure("yielded", InstanceFailureKind.Yielded)));
-        Assert.Equal(("yielded", false), (Status.LoggedProblem, Status.IsProblemPermanent));
-    }
-
-    [Fact]
     public void A_draining_instance_defers_for_two_reads_of_each_vacancy()
     {
         StartHost();

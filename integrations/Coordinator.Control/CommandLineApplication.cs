@@ -68,7 +68,7 @@ internal static class CommandLineApplication
             ConfigCommands.Build(), ClusterCommands.Status(), ClusterCommands.Sessions(),
             FlagCommands.Build(),
             PeerCommands.Build(), ClusterCommands.TransferLeader(), ClusterCommands.ConfirmUpgrade(),
-            EndGracePeriodCommand.Build(), OperatorCommands.Snapshot(), OperatorCommands.Recover(),
+            EndGracePeriodCommand.Build(), EnvironmentCommand.Build(), OperatorCommands.Snapshot(), OperatorCommands.Recover(),
             OperatorCommands.Certificates(), AccessCommands.Build(),
             TokenCommands.Build(), AuditCommand.Build(), BenchCommand.Build(), CompletionCommand.Build(),
             CompletionCommand.BuildResponse(root),

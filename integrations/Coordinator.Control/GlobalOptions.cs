@@ -71,8 +71,8 @@ internal static class GlobalOptions
 
         string command = parsed.CommandResult.Command.Name;
 
-        // A snapshot is read directly from the tables.
-        if (command == "save")
+        // These commands use the tables directly.
+        if (command is "save" or EnvironmentCommand.Name)
             return null;
 
         bool isConfig = parsed.CommandResult.Parent is CommandResult { Command.Name: "config" or FlagCommands.Name };

@@ -1,5 +1,7 @@
 using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
 using Coordinator.InApplication;
+using Coordinator.Peers.Storage;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
 using Coordinator.Server.Orleans;
@@ -17,24 +19,28 @@ namespace Coordinator.Hosting.Orleans;
 /// directly after Orleans, which owns the groups.
 /// </summary>
 internal sealed class ApplicationSiloConnector(
-    IServiceProvider services, InApplicationSettingsSource settings, InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability)
-    : IHostedLifecycleService
+    IServiceProvider services, InApplicationSettingsSource settings, InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability,
+    InstanceEnvironment environment) : IHostedLifecycleService, IDisposable
 {
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan EnvironmentCheckInterval = TimeSpan.FromSeconds(2);
+
+    private readonly EnvironmentPolicy _policy = new(environment);
     private Task _following = Task.CompletedTask;
 
     private InstanceDatabase Database =>
         field ??= InstanceDatabase.Of(OrleansGroupOptionsReader.DatabaseOf(services.GetRequiredService<OrleansGroupOptions>()));
 
-    /// <summary>Creates a missing database before Orleans uses it.</summary>
+    /// <summary>Checks and prepares the database before Orleans uses it.</summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
         try
         {
-            await OrleansTables.InstallAsync(OrleansTables.SourceOf(services), cancellationToken, InApplicationRegistration.LogOf(services));
+            await PrepareAsync(cancellationToken);
         }
         catch (Exception e) when (InstanceDatabase.IsMissing(e))
         {
-            await Database.CreateAsync(settings.IsResettable, cancellationToken);
+            await Database.CreateAsync(environment.IsDevelopmentOrTest, cancellationToken);
         }
         catch (PostgresException e) when (Database.Explain(e) is var explained && explained != e)
         {
@@ -52,7 +58,8 @@ internal sealed class ApplicationSiloConnector(
         lifecycle.Apply((machine, now) => machine.OnStarting(now));
         running.Ending.Register(() => lifecycle.Apply((machine, _) => machine.OnStopped()));
         _following = Task.WhenAll(
-            availability.FollowAsync(running, Database), CoordctlConnectionAcceptor.PollAsync(Database, running, InApplicationRegistration.LogOf(services)));
+            availability.FollowAsync(running, Database), CoordctlConnectionAcceptor.PollAsync(Database, running, InApplicationRegistration.LogOf(services)),
+            environment.IsDevelopmentOrTest ? StopIfClaimedAsync(running.Ending) : Task.CompletedTask);
         await availability.WaitForStartAsync(cancellationToken);
         settings.Follow(availability);
     }
@@ -65,4 +72,52 @@ internal sealed class ApplicationSiloConnector(
 
     // Orleans skips the signal that ends the task if the shutdown times out.
     public Task StoppedAsync(CancellationToken cancellationToken) => availability.Running is null ? _following : Task.CompletedTask;
+
+    public void Dispose() => _policy.Dispose();
+
+    private async Task PrepareAsync(CancellationToken cancellationToken)
+    {
+        ConnectionSource tables = OrleansTables.SourceOf(services);
+        await DatabaseOpener.WaitAsync(
+            TryPrepareAsync, PeerDatabaseOptions.DefaultOpenTimeout, RetryDelay, TimeProvider.System, InApplicationRegistration.LogOf(services),
+            cancellationToken);
+
+        async Task TryPrepareAsync()
+        {
+            await using (NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken))
+                await _policy.CheckAsync(connection, cancellationToken);
+            await OrleansTables.InstallNowAsync(tables, cancellationToken);
+            await using (NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken))
+                await _policy.ClaimAsync(connection, cancellationToken);
+        }
+    }
+
+    /// <summary>Stops the application when another environment starts, because its silo owns the peers.</summary>
+    private async Task StopIfClaimedAsync(CancellationToken ending)
+    {
+        while (!ending.IsCancellationRequested)
+        {
+            if (await FindRejectionAsync(ending) is { } rejection)
+            {
+                InstanceLogMessages.JoinRejected(InApplicationRegistration.LogOf(services), rejection);
+                services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+                return;
+            }
+
+            await Task.Delay(EnvironmentCheckInterval, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task<string?> FindRejectionAsync(CancellationToken ending)
+    {
+        try
+        {
+            return await Database.UseAsync(connection => _policy.FindRejectionAsync(connection, ending), ending);
+        }
+        catch (Exception e) when (DatabaseConnectionPool.IsFault(e) || e is InvalidOperationException or OperationCanceledException)
+        {
+            // The availability tracker reports an outage.
+            return null;
+        }
+    }
 }

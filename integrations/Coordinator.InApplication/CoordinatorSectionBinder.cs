@@ -20,6 +20,7 @@ namespace Coordinator.InApplication;
 internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
 {
     private const string Name = CoordinatorSectionKeys.Section;
+    private const string SlotKey = nameof(InstanceEnvironment.DeploymentSlotOf);
     private const string AddressAdvice = "Correct or remove the key, or set any other address in code.";
 
     public SettingReader Reader { get; } = new(configuration.GetSection(Name));
@@ -29,6 +30,18 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
     {
         OptionsBinder.BindHostedClient(Reader, options);
         ThrowIfInvalid();
+    }
+
+    /// <exception cref="OptionsValidationException">This environment cannot be a deployment slot.</exception>
+    public InstanceEnvironment ReadEnvironment(IHostEnvironment? host)
+    {
+        InstanceEnvironment environment = new(host?.EnvironmentName ?? Environments.Production, Reader.OptionalText(SlotKey));
+        if (environment.DeploymentSlotOf is { } value && bool.TryParse(value, out _))
+            Reader.AddProblem($"{Name}:{SlotKey} is \"{value}\", which is not valid. Expected the name of an environment, such as Production.");
+        else if (environment.FindSlotProblem() is { } problem)
+            Reader.AddProblem($"{Name}:{SlotKey} is set, but {problem}");
+        ThrowIfInvalid();
+        return environment;
     }
 
     public void BindStorage(InstanceOptions options, IHostEnvironment? environment)
@@ -63,6 +76,7 @@ internal sealed class CoordinatorSectionBinder(IConfiguration configuration)
     public void Validate(IServiceProvider services, ILogger log)
     {
         OptionsBinder.BindHostedClient(Reader, new());
+        _ = Reader.OptionalText(SlotKey);
         // This read marks the keys as known. The silo reports an unusable key file.
         _ = new ConfiguredSecretOptions(Reader);
 

@@ -24,12 +24,15 @@ internal static class InApplicationRegistration
         if (configuration is IConfigurationBuilder sources)
             settings.Service.AddTo(sources);
         services.AddSingleton(settings);
+        services.AddSingleton(provider => settings.ReadEnvironment(provider.GetRequiredService<IConfiguration>()));
+        // This is only a default, so it precedes the application's own options.
+        services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<BackgroundWorkOptions>>(provider => new ConfigureOptions<BackgroundWorkOptions>(
+            work => work.Enabled = work.RunStartupTasks = provider.GetRequiredService<InstanceEnvironment>().DeploymentSlotOf is null)));
         services.AddSingleton<OutageSignal>();
         // The application's TimeProvider is not used, because tests replace it with a clock that does not advance.
         services.AddSingleton(provider => new InstanceLifecycleDriver(
             settings.IsResettable, TimeProvider.System, LogOf(provider), provider.GetRequiredService<OutageSignal>().Set)
         {
-            IsDevelopment = settings.IsDevelopment,
             Draining = provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? CancellationToken.None,
             DegradationChanged = provider.GetRequiredService<OutageSignal>().SetDegradation,
         });

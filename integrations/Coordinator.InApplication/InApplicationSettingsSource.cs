@@ -46,6 +46,8 @@ internal sealed class InApplicationSettingsSource(
         HasSeveralPeers = IsInApplicationSilo,
     };
 
+    public InstanceEnvironment ReadEnvironment(IConfiguration current) => new CoordinatorSectionBinder(current).ReadEnvironment(environment);
+
     public void Follow(InstanceAvailabilityTracker availability) => _running.TrySetResult(availability);
 
     /// <summary>
@@ -77,12 +79,15 @@ internal sealed class InApplicationSettingsSource(
 
     private async Task<CoordinationState[]> ReadWithRetriesAsync(TimeSpan timeout)
     {
+        using EnvironmentPolicy policy = new(ReadEnvironment(configuration));
         using CancellationTokenSource connecting = new(timeout);
         Exception? cause = null;
         do
         {
             try
             {
+                // The code that runs before the host starts must not see the settings of another environment.
+                await policy.CheckAsync(InstanceDatabase.Of(read()), connecting.Token);
                 InstanceDatabase[] databases =
                 [
                     .. ReadPeerDatabases().Select(peer => new InstanceOptions { ConnectionString = peer }).DefaultIfEmpty(read())
@@ -90,8 +95,8 @@ internal sealed class InApplicationSettingsSource(
                 ];
                 return await StoredStateReader.ReadGroupsAsync(databases, timeout, connecting.Token);
             }
-            // The caller handles every failure like an outage, so that a cache file can replace the database.
-            catch (Exception e)
+            // The caller handles every other failure like an outage, so that a cache file can replace the database.
+            catch (Exception e) when (e is not InstanceRejectedException)
             {
                 cause = e is OperationCanceledException ? cause : e;
             }
@@ -110,11 +115,12 @@ internal sealed class InApplicationSettingsSource(
         if (IsInApplicationSilo)
             throw new InvalidOperationException("Its Orleans silo is not running. Drop the rollout in the console or with coordctl.");
         InstanceOptions options = read();
-        InstanceLifecycleDriver lifecycle = new(IsResettable, TimeProvider.System, NullLogger.Instance) { IsDevelopment = IsDevelopment };
+        InstanceLifecycleDriver lifecycle = new(IsResettable, TimeProvider.System, NullLogger.Instance);
         InstanceAvailabilityTracker availability = new(lifecycle, NullLogger.Instance);
         using CancellationTokenSource leaving = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         await using InstanceSiloRunner runner = new(
-            options, _interfaces, TimeSpan.MaxValue, InstanceDatabase.Of(options), lifecycle, availability, NullLoggerFactory.Instance, leaving.Token);
+            options, ReadEnvironment(configuration), _interfaces, TimeSpan.MaxValue, InstanceDatabase.Of(options), lifecycle, availability,
+            NullLoggerFactory.Instance, leaving.Token);
         Task running = RunAsync();
         try
         {

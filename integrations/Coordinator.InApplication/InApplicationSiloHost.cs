@@ -28,7 +28,7 @@ namespace Coordinator.InApplication;
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class InApplicationSiloHost(
-    IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InApplicationSettingsSource settings,
+    IOptions<InstanceOptions> options, IOptions<HttpInterfaceOptions> interfaces, InApplicationSettingsSource settings, InstanceEnvironment environment,
     InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability, IServiceProvider services, ILoggerFactory loggers)
     : IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
@@ -246,7 +246,8 @@ internal sealed class InApplicationSiloHost(
                 // A program can take a lock without starting its host.
                 ValidateConfiguration();
                 TimeSpan sessionTtl = services.GetRequiredService<IOptionsMonitor<CoordinatorClientOptions>>().CurrentValue.SessionTtl;
-                run ??= new InstanceSiloRunner(options.Value, interfaces.Value, sessionTtl, Database, lifecycle, availability, loggers, _stopping.Token);
+                run ??= new InstanceSiloRunner(
+                    options.Value, environment, interfaces.Value, sessionTtl, Database, lifecycle, availability, loggers, _stopping.Token);
                 await run.RunAttemptAsync(admitted: () => _rejection = null);
             }
             // Orleans reports a canceled start in many ways, and none of them is a failure.

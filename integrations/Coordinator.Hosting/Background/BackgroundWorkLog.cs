@@ -12,6 +12,10 @@ internal static partial class BackgroundWorkLog
         "Background work is disabled by BackgroundWorkOptions.Enabled. This instance does not run leader services, partitioned services or jobs")]
     public static partial void Disabled(ILogger log);
 
+    [LoggerMessage(4245, LogLevel.Information,
+        "Startup task \"{Name}\" is skipped, because BackgroundWorkOptions.RunStartupTasks is false. That is the default in a deployment slot")]
+    public static partial void StartupTaskSkipped(ILogger log, string name);
+
     [LoggerMessage(4241, LogLevel.Information, "Background work is now enabled on this instance")]
     public static partial void Enabled(ILogger log);
 

@@ -11,14 +11,20 @@ public sealed class BackgroundWorkOptions
 {
     /// <summary>
     /// Gets or sets a value indicating whether this instance runs services and scheduled jobs. The default is
-    /// <see langword="true"/>.
+    /// <see langword="true"/>, except in a deployment slot (<c>Coordinator:DeploymentSlotOf</c>).
     /// </summary>
     /// <remarks>
     /// When the value changes to <see langword="false"/>, leader and partitioned services are canceled, and job runs in
-    /// progress follow <see cref="ScheduledJobOptions.OnStop"/>. Startup tasks always run, because the instance needs
-    /// them to serve requests.
+    /// progress follow <see cref="ScheduledJobOptions.OnStop"/>. Startup tasks follow <see cref="RunStartupTasks"/>.
     /// </remarks>
     public bool Enabled { get; set; } = true;
+
+    /// <summary>
+    /// Gets or sets a value indicating whether this instance runs its startup tasks. The default is
+    /// <see langword="true"/>, except in a deployment slot (<c>Coordinator:DeploymentSlotOf</c>).
+    /// </summary>
+    /// <remarks>The option is read only at startup.</remarks>
+    public bool RunStartupTasks { get; set; } = true;
 
     /// <summary>Gets or sets the maximum number of job runs that this instance executes at the same time.</summary>
     /// <value>From 1 to 1,000. The default is 20.</value>

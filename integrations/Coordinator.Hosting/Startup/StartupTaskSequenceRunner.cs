@@ -36,6 +36,11 @@ internal sealed class StartupTaskSequenceRunner(
             CoordinatorClient client = services.GetCoordinatorClient(task.Options.ClientKey);
             if (client.IsOverGrains != areOverGrains)
                 continue;
+            if (!services.GetRequiredService<IOptions<BackgroundWorkOptions>>().Value.RunStartupTasks)
+            {
+                BackgroundWorkLog.StartupTaskSkipped(log, task.Name);
+                continue;
+            }
             if (areOverGrains && IsBeforeOrleans())
             {
                 throw new InvalidOperationException(

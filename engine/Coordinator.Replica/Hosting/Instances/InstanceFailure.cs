@@ -22,7 +22,4 @@ internal enum InstanceFailureKind
 
     /// <summary>Another instance has declared this instance dead, usually after a process pause.</summary>
     DeclaredDead,
-
-    /// <summary>This instance runs in Development, and has left the cluster to another environment.</summary>
-    Yielded,
 }

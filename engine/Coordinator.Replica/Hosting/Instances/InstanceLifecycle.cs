@@ -129,8 +129,6 @@ internal sealed class InstanceLifecycle(bool isResettable)
         {
             InstanceFailureKind.DatabaseUnavailable => UnavailableDelay,
             InstanceFailureKind.ClusterRejected when !isResettable => RejectedDelay,
-            // An earlier restart could take the cluster again before the other environment has joined.
-            InstanceFailureKind.Yielded => RejectedDelay,
             _ when duration > RejectedDelay => MinRestartDelay,
             _ => ExponentialBackoff.GetDelay(_restartDelay, MaxRestartDelay, doublings: 1),
         };

@@ -18,7 +18,6 @@ internal static class InstanceFailureClassifier
             new($"{(e.InnerException ?? e).Message} {UnreachableInstanceAdvice.ForLocalAddress}", InstanceFailureKind.Other),
         StartupException { ExitCode: ExitCode.GroupNotStarted } => new(e.Message, InstanceFailureKind.ClusterRejected),
         StartupException { ExitCode: ExitCode.DeclaredDead } => new(e.Message, InstanceFailureKind.DeclaredDead),
-        InstanceYieldedException => new(e.Message, InstanceFailureKind.Yielded),
         DatabaseRefusedException or InstanceRejectedException or OptionsValidationException => new(e.Message, InstanceFailureKind.DatabaseRejected),
         PostgresException { SqlState: PostgresErrorCodes.InvalidPassword or PostgresErrorCodes.InvalidAuthorizationSpecification } =>
             new($"PostgreSQL rejected the login: {e.Message}.", InstanceFailureKind.DatabaseRejected),

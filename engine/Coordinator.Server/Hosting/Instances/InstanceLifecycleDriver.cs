@@ -18,9 +18,6 @@ internal sealed class InstanceLifecycleDriver(bool isResettable, TimeProvider ti
     /// <summary>Whether to accept a database that was emptied or recreated, as developers and tests often do.</summary>
     public bool IsResettable => isResettable;
 
-    /// <summary>Whether the environment is Development. Such an instance yields to other environments.</summary>
-    public bool IsDevelopment { get; init; }
-
     /// <summary>
     /// Canceled when the application begins to shut down. Read the token instead of relying on a callback, because a
     /// callback of the application can run first and block while the application drains.

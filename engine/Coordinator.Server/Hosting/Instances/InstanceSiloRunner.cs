@@ -16,14 +16,15 @@ namespace Coordinator.Server.Instances;
 /// </summary>
 /// <param name="sessionTtl">The TTL of the application's client. A short TTL speeds up failure detection.</param>
 internal sealed class InstanceSiloRunner(
-    InstanceOptions options, HttpInterfaceOptions interfaces, TimeSpan sessionTtl, InstanceDatabase database, InstanceLifecycleDriver lifecycle,
-    InstanceAvailabilityTracker availability, ILoggerFactory loggers, CancellationToken stopping) : IAsyncDisposable
+    InstanceOptions options, InstanceEnvironment environment, HttpInterfaceOptions interfaces, TimeSpan sessionTtl, InstanceDatabase database,
+    InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability, ILoggerFactory loggers, CancellationToken stopping) : IAsyncDisposable
 {
     private readonly ConnectionSource _tables = database.OpenTables();
     private readonly QuietLoggerFactory _quiet = new(loggers, lifecycle.IsResettable);
     private readonly ExceptionSafeLogger _log = new(loggers.CreateLogger(InstanceLogMessages.Category));
     private readonly TimeSpan _heartbeatTimeout = FailoverTimeouts.OfInstance(sessionTtl);
     private readonly StorageWritePositionCache _memory = new();
+    private readonly EnvironmentPolicy _environment = new(environment);
 
     // The silo of the previous mode stops in the background, because Orleans can wait for instances that have left.
     private Task _siloStopped = Task.CompletedTask;
@@ -32,7 +33,7 @@ internal sealed class InstanceSiloRunner(
 
     private ConnectionModeResolver Mode => field ??= new ConnectionModeResolver(options, _log);
 
-    private MissingClusterPolicy Guard => field ??= new MissingClusterPolicy(database, Server.DurabilityMarker, lifecycle.IsResettable, _log);
+    private MissingClusterPolicy Guard => field ??= new MissingClusterPolicy(database, Server.DurabilityMarker, _environment, lifecycle.IsResettable, _log);
 
     /// <summary>Runs a host until the connection mode changes, or until the database loses the cluster.</summary>
     /// <param name="admitted">Called when the instance is allowed to use the database.</param>
@@ -55,6 +56,7 @@ internal sealed class InstanceSiloRunner(
 
     public async ValueTask DisposeAsync()
     {
+        _environment.Dispose();
         using (_quiet)
         using (_tables)
             await _siloStopped;
@@ -138,8 +140,6 @@ internal sealed class InstanceSiloRunner(
         catch
         {
             await direct.DisposeAsync();
-            if (direct.HasYielded)
-                throw new InstanceYieldedException();
             throw;
         }
         await direct.DisposeAsync();

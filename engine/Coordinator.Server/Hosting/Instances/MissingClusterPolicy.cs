@@ -12,7 +12,7 @@ namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// Decides what an application instance does when its database no longer contains its cluster, because the database was
-/// emptied, dropped or replaced.
+/// emptied, dropped or replaced. A database of another environment counts as replaced.
 /// </summary>
 /// <remarks>
 /// Invariant: unless the database is resettable, a process serves only one cluster, apart from a cluster that an
@@ -21,7 +21,7 @@ namespace Coordinator.Server.Instances;
 /// <param name="isResettable">
 /// Whether the application runs in a development or test environment, where an emptied database becomes a new cluster.
 /// </param>
-internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOptions marker, bool isResettable, ILogger log)
+internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOptions marker, EnvironmentPolicy environment, bool isResettable, ILogger log)
 {
     private const string Advice =
         "Restore the database, or correct the connection string. To discard all locks, jobs and settings instead, stop all instances and start them "
@@ -102,10 +102,12 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
 
     private bool MightBeResetting(long missingSince) => isResettable && _hasJoined && Stopwatch.GetElapsedTime(missingSince) < RecreateTimeout;
 
-    /// <summary>Creates the instances' tables if they are missing, and writes this instance's first row.</summary>
+    /// <summary>Creates the instances' tables if they are missing, and writes this instance's first rows.</summary>
     public async Task RegisterAsync(ConnectionSource tables, CancellationToken cancellationToken)
     {
         await OrleansTables.InstallAsync(tables, cancellationToken);
+        await using (NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken))
+            await environment.ClaimAsync(connection, cancellationToken);
         await InstanceKeyTable.RegisterAsync(tables, _registration, cancellationToken);
     }
 
@@ -205,6 +207,8 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     {
         if (expected is not null && await ReadClusterIdAsync(connection, cancellationToken) != expected)
             return true;
+        if (await environment.FindRejectionAsync(connection, cancellationToken) is not null)
+            return true;
         if (!isResettable)
             return false;
 
@@ -225,11 +229,13 @@ internal sealed class MissingClusterPolicy(InstanceDatabase database, WitnessOpt
     };
 
     /// <returns>The contents, or null if the database does not exist.</returns>
-    private static async Task<Contents?> ReadAsync(ConnectionSource tables, CancellationToken cancellationToken)
+    /// <exception cref="InstanceRejectedException">The database belongs to another environment.</exception>
+    private async Task<Contents?> ReadAsync(ConnectionSource tables, CancellationToken cancellationToken)
     {
         try
         {
             await using NpgsqlConnection connection = await tables.OpenConnectionAsync(cancellationToken);
+            await environment.CheckAsync(connection, cancellationToken);
             Task<bool> HasAsync(string table) => IsTrueAsync(connection, $"SELECT to_regclass('coordinator.{table}') IS NOT NULL", cancellationToken);
             return new Contents(
                 await HasAsync("cluster") ? await ReadClusterIdAsync(connection, cancellationToken) : null,

@@ -66,8 +66,8 @@ internal static class InstanceKeyTable
     /// <summary>Deletes the choice of direct connections if <c>$1</c> is true.</summary>
     public const string RevokeDirectSql = $"DELETE FROM {Table} WHERE hash = 'direct' AND $1";
 
-    /// <summary>Whether another environment has requested that silo <c>$2:$3@$4</c> leaves the cluster.</summary>
-    public const string IsYieldRequestedSql = $"EXISTS (SELECT FROM {Table} WHERE hash = convert_to(concat_ws(' ', 'yield', $2, $3, $4), 'UTF8'))";
+    /// <summary>A query whose result changes with each heartbeat of a primary instance.</summary>
+    public const string RenewalsSql = $"SELECT sum(extract(epoch FROM seen_at)) FROM {Table} WHERE isfinite(seen_at)";
 
     private const string InsertOnceSql = $"INSERT INTO {Table} (hash) VALUES (convert_to($1, 'UTF8')) ON CONFLICT DO NOTHING";
 
@@ -77,14 +77,6 @@ internal static class InstanceKeyTable
 
     public static string WriterHeartbeatKey(SiloAddress silo) =>
         FormattableString.Invariant($"primary {silo.Endpoint.Address} {silo.Endpoint.Port} {silo.Generation}");
-
-    /// <summary>Writes the row that <see cref="IsYieldRequestedSql"/> reads.</summary>
-    public static async Task RequestYieldAsync(ConnectionSource database, SiloAddress silo, CancellationToken cancellationToken)
-    {
-        await using PooledCommand request = database.CreateCommand(InsertOnceSql);
-        await request.Add(FormattableString.Invariant($"yield {silo.Endpoint.Address} {silo.Endpoint.Port} {silo.Generation}"))
-            .ExecuteNonQueryAsync(cancellationToken);
-    }
 
     /// <summary>Records that a new cluster is reported, and returns whether the caller is the first to do so.</summary>
     public static async Task<bool> TryReportClusterAsync(NpgsqlConnection connection, Guid clusterId)

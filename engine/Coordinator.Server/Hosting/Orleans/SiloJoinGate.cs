@@ -5,7 +5,6 @@ using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
 using Coordinator.Replica.Failover;
-using Coordinator.Server.Instances;
 using Orleans;
 using Orleans.Runtime;
 using SiloStatus = Orleans.Runtime.SiloStatus;
@@ -16,10 +15,9 @@ namespace Coordinator.Server.Orleans;
 /// Delays a starting silo until it reaches one active silo, or until the <see cref="FailureDetector"/> has marked all
 /// of them as dead. A silo that reaches no other silo could take peers that the cluster then cannot reach.
 /// </summary>
-/// <param name="yields">Notifies the silos that block an application instance, or null in a server.</param>
 internal sealed class SiloJoinGate(
     IMembershipTable table, MembershipHeartbeats signs, SiloProbeResults probes, ILocalSiloDetails own, PreviousSiloAddressFile previous,
-    OrleansGroupOptions options, ILoggerFactory loggers, YieldRequester? yields = null)
+    OrleansGroupOptions options, ILoggerFactory loggers)
     : ILifecycleParticipant<ISiloLifecycle>
 {
     private static readonly TimeSpan MinRetryDelay = TimeSpan.FromMilliseconds(20);
@@ -74,8 +72,6 @@ internal sealed class SiloJoinGate(
         {
             StartupException? problem = FindProblem(silo, port, reachesAny);
             canJoin &= problem is null;
-            if (yields is not null && (problem is not null || !reachesAny))
-                await yields.RequestAsync(silo, cancellationToken);
             // A stale row, such as one in a copy of another cluster's database, must not fail the start.
             if (!signs.Lives(silo))
                 continue;

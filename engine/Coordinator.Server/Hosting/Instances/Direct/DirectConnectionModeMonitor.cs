@@ -6,53 +6,41 @@ using Coordinator.Replica.Instances;
 using Coordinator.Server.Instances.Streams;
 using Coordinator.Server.Orleans;
 using Npgsql;
-using Orleans.Runtime;
 
 namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// Runs alongside a silo that uses direct connections. It detects that the instances have switched to communication
-/// through the database, that another instance is unreachable, and that this instance must yield.
+/// through the database, and that another instance is unreachable.
 /// </summary>
 /// <remarks>
 /// The database is polled only while the silo is not ready. A ready silo learns of a switch from its
 /// <see cref="InstanceHeartbeatExchanger"/>, or stops being ready when the new primary instance takes over the peer.
 /// </remarks>
 internal sealed class DirectConnectionModeMonitor(
-    ConnectionSource tables, SiloTlsCertificateManager keys, IPAddress own, Func<bool> isReady, InstanceLifecycleDriver lifecycle, YieldRequester yields,
-    ILogger log)
+    ConnectionSource tables, SiloTlsCertificateManager keys, IPAddress own, Func<bool> isReady, InstanceLifecycleDriver lifecycle, ILogger log)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     private readonly TaskCompletionSource _switched = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource _yielded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile IPEndPoint? _logged;
 
     /// <summary>Completes when the instances have switched to communication through the database.</summary>
     public Task Switched => _switched.Task;
-
-    /// <summary>Whether this instance leaves the cluster to another environment.</summary>
-    public bool HasYielded => _yielded.Task.IsCompleted;
 
     /// <summary>The endpoint of this instance's silo, which is not probed, or null until it is chosen.</summary>
     public IPEndPoint? OwnEndpoint { get; set; }
 
     public void ReportSwitch() => _switched.TrySetResult();
 
-    public void ReportYieldRequest()
-    {
-        if (lifecycle.IsDevelopment)
-            _yielded.TrySetResult();
-    }
-
-    /// <summary>Runs until the mode changes or this instance yields, and then cancels the source.</summary>
+    /// <summary>Runs until the mode changes, and then cancels the source.</summary>
     /// <param name="ending">The source that stops the silo. The monitor also stops when it is canceled.</param>
     public async Task RunAsync(CancellationTokenSource ending)
     {
-        Task probing = Task.CompletedTask, left = Task.WhenAny(Switched, _yielded.Task);
+        Task probing = Task.CompletedTask;
         UnreachableInstanceDetector? reach = null;
         long polledAt = Stopwatch.GetTimestamp();
-        while (await Task.WhenAny(left, PollIntervalAligner.DelayAsync(PollInterval, TimeProvider.System, ending.Token)) != left
+        while (await Task.WhenAny(Switched, PollIntervalAligner.DelayAsync(PollInterval, TimeProvider.System, ending.Token)) != Switched
             && !ending.IsCancellationRequested)
         {
             // A probe also times out if this process is paused or starved, which says nothing about the network.
@@ -103,11 +91,8 @@ internal sealed class DirectConnectionModeMonitor(
         if (listed.Find(one => one.IsPrimary) is { } primary)
             listed = [primary];
         listed.RemoveAll(one => one.Place.Equals(OwnEndpoint));
-        if (await reach.CallAsync(listed, cancellationToken) is not { } endpoint || isReady())
-            return;
-        ReportUnreachable(endpoint);
-        foreach (InstanceMembershipEntry unreachable in listed.Where(one => one.Place.Equals(endpoint)))
-            await yields.RequestAsync(SiloAddress.New(endpoint, unreachable.Generation), cancellationToken);
+        if (await reach.CallAsync(listed, cancellationToken) is { } endpoint && !isReady())
+            ReportUnreachable(endpoint);
     }
 
     // A starved instance responds only to a stream, and one at its stream limit only to Orleans' handshake.

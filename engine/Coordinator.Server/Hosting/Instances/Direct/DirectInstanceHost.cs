@@ -13,7 +13,7 @@ using Orleans.Configuration;
 namespace Coordinator.Server.Instances;
 
 /// <summary>Composes the Orleans host of an application instance that uses direct connections.</summary>
-/// <param name="ending">Stops the host. This class cancels it to switch modes or to yield, and disposes it.</param>
+/// <param name="ending">Stops the host. This class cancels it to switch modes, and disposes it.</param>
 internal sealed class DirectInstanceHost(
     InstanceOptions options, InstanceDatabase database, ConnectionSource tables, InstanceLifecycleDriver lifecycle, ILogger log, CancellationTokenSource ending)
     : IAsyncDisposable
@@ -32,9 +32,6 @@ internal sealed class DirectInstanceHost(
     /// <summary>Whether the instances have switched to communication through the database.</summary>
     public bool HasSwitched => _monitor is { Switched.IsCompleted: true };
 
-    /// <inheritdoc cref="DirectConnectionModeMonitor.HasYielded"/>
-    public bool HasYielded => _monitor is { HasYielded: true };
-
     /// <param name="silo">The options, whose folder all instances of this machine share.</param>
     /// <param name="admittedAt">The time since which this instance has reached the database.</param>
     /// <param name="lost">Canceled when the database has lost the cluster.</param>
@@ -47,8 +44,7 @@ internal sealed class DirectInstanceHost(
         // This write can stall like the registration.
         admittedAt = lifecycle.Now - openedAt > FailoverTimeouts.Read ? lifecycle.Now : admittedAt;
         IPAddress address = options.Address ?? await InstanceAddressResolver.TowardsAsync(database.ConnectionString, ending.Token);
-        YieldRequester yields = new(tables, lifecycle.IsDevelopment);
-        DirectConnectionModeMonitor monitor = _monitor = new(tables, keys, address, isReady, lifecycle, yields, log);
+        DirectConnectionModeMonitor monitor = _monitor = new(tables, keys, address, isReady, lifecycle, log);
         OrleansHostOptions orleans = new()
         {
             SiloName = ClientName == InstanceNames.Default ? ClientName : InstanceNames.Unique(ClientName),
@@ -60,7 +56,7 @@ internal sealed class DirectInstanceHost(
             {
                 InstanceHeartbeatExchanger.AddTo(builder, heartbeatTimeout, admittedAt, tables, monitor, database.Invitations, log);
                 // The silo has its own host, whose lifetime does not reflect the application's shutdown.
-                builder.Services.AddSingleton(new DrainSignal(lifecycle.Draining)).AddSingleton(yields);
+                builder.Services.AddSingleton(new DrainSignal(lifecycle.Draining));
                 builder.Services.PostConfigure<EndpointOptions>(endpoints => monitor.OwnEndpoint = new IPEndPoint(address, endpoints.SiloPort));
                 OrleansFootprintTuning.Configure(builder);
                 InstanceStreamServer.AddTo(builder, lifecycle, keys, silo.Interfaces, log);

@@ -17,7 +17,7 @@ namespace Coordinator.Server.Instances;
 
 /// <summary>
 /// Performs all periodic membership work of an application instance with one statement. The statement writes the silo's
-/// heartbeat and reads the other heartbeats, the connection mode, requests to yield, and whether <c>coordctl</c> waits.
+/// heartbeat and reads the other heartbeats, the connection mode, and whether <c>coordctl</c> waits.
 /// </summary>
 internal sealed class InstanceHeartbeatExchanger(
     TimeSpan interval, ConnectionSource tables, DirectConnectionModeMonitor monitor, CoordctlConnectRequestSignal invitations, WriterHeartbeat writer,
@@ -40,8 +40,7 @@ internal sealed class InstanceHeartbeatExchanger(
         SELECT (SELECT version FROM coordinator_orleans.membership WHERE deployment = $1), (SELECT status FROM alive),
             EXISTS (SELECT FROM coordinator_orleans.instance_keeper), {CoordctlConnectionAcceptor.IsWaitingSql}, {InstanceKeyTable.IsOtherServerSql},
             (SELECT string_agg(silo, ' ') FROM coordinator_orleans.activation WHERE cluster = $1 AND grain LIKE '{PeerStorageLocations.GrainTypeName}/%'),
-            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, m.written_at),
-            {InstanceKeyTable.IsYieldRequestedSql}
+            m.address, m.port, m.generation, m.status, m.host, {HeartbeatSql}, now() - greatest(m.alive_at, m.written_at)
         FROM (SELECT) AS one LEFT JOIN others m ON true
         """;
 
@@ -114,8 +113,6 @@ internal sealed class InstanceHeartbeatExchanger(
         var status = (SiloStatus?)(row[1] as int?);
         if (row.GetBoolean(2))
             monitor.ReportSwitch();
-        if (row.GetBoolean(13))
-            monitor.ReportYieldRequest();
         if (row.GetBoolean(3))
             invitations.Raise();
         string[] hosts = (row[5] as string ?? "").Split(' ');
