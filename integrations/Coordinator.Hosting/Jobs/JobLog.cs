@@ -127,7 +127,7 @@ internal static partial class JobLog
     public static partial void ReturnedAfterCancellation(ILogger log, string name, DateTimeOffset scheduledFor, string reason, string next);
 
     [LoggerMessage(4297, LogLevel.Warning,
-        "Job \"{Name}\" has a partition source here but not on other instances, so both forms run. Pause one form until the deployment is complete")]
+        "Job \"{Name}\" has a partition source here but not on other instances, so its partitions start only when those instances have stopped")]
     public static partial void RunsInBothForms(ILogger log, string name);
 
     [LoggerMessage(4298, LogLevel.Debug, "Job \"{Name}\" could not be compared with its registration on other instances. {Reason}")]

@@ -16,6 +16,9 @@ internal sealed class PartitionedJobRunner
     /// <summary>The maximum number of names. Every instance keeps a timer and a registration for each.</summary>
     public const int MaxPartitions = 1000;
 
+    /// <summary>The interval is short, because a due time runs in neither form until the next check.</summary>
+    private static readonly TimeSpan SingleJobCheckInterval = TimeSpan.FromSeconds(1);
+
     private readonly Lock _gate = new();
     private readonly Dictionary<string, (LocalJobState State, Task Loop)> _jobs = new(StringComparer.Ordinal);
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -25,7 +28,7 @@ internal sealed class PartitionedJobRunner
     private readonly ThrottledPartitionLogger _log;
     private readonly CoordinatorJobs _cluster;
     private readonly TimeProvider _time;
-    private volatile bool _runsInBothForms;
+    private volatile bool _awaitsSingleJob;
     private IReadOnlySet<string> _names = new HashSet<string>();
 
     /// <param name="template">The options of all partitions. This job is never registered with the cluster.</param>
@@ -46,7 +49,7 @@ internal sealed class PartitionedJobRunner
     public string Name => _template.Name;
 
     public string? Problem => _template.Options.SuspensionReason ?? _source.Problem
-        ?? (_runsInBothForms ? "Other instances register the job without a partition source, so both forms run." : null);
+        ?? (_awaitsSingleJob ? "The partitions wait, because other instances register the job without a partition source." : null);
 
     /// <summary>Follows the source and the options until <paramref name="stopping"/> is canceled.</summary>
     /// <param name="runLoop">Runs a <see cref="JobLoop"/> with the given <see cref="JobLoop.TryRetire"/>.</param>
@@ -76,8 +79,7 @@ internal sealed class PartitionedJobRunner
         // A disabled job does not call its source, and does not reuse the old names when it is enabled again.
         if (!polled.IsEnabled)
             update(new HashSet<string>());
-        Task poll = polled.IsEnabled ? ObserveAsync(_source.PollAsync(polled.Interval, update, polling.Token), stopping) : Task.CompletedTask;
-        Task compare = polled.IsEnabled ? ObserveAsync(CompareFormsAsync(polled.Interval, polling.Token), stopping) : Task.CompletedTask;
+        Task poll = polled.IsEnabled ? ObserveAsync(PollUnlessSingleJobRunsAsync(polled.Interval, update, polling.Token), stopping) : Task.CompletedTask;
         try
         {
             for (Task changed = _template.Changed; CurrentPolling() == polled; changed = _template.Changed)
@@ -89,29 +91,54 @@ internal sealed class PartitionedJobRunner
         finally
         {
             await polling.CancelAsync();
-            await Task.WhenAll(poll, compare);
+            await poll;
         }
     }
 
-    /// <summary>Reports instances that register the job without a source, until the token is canceled.</summary>
-    private async Task CompareFormsAsync(TimeSpan interval, CancellationToken cancellationToken)
+    /// <summary>
+    /// Follows the source until the token is canceled, except while other instances register the job without a source.
+    /// Both forms would do the work of the same due time.
+    /// </summary>
+    private async Task PollUnlessSingleJobRunsAsync(TimeSpan interval, Action<IReadOnlySet<string>> update, CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
         {
-            try
+            if (await IsSingleJobActiveAsync(cancellationToken))
             {
-                bool runsInBothForms = await _cluster.GetAsync(Name, cancellationToken) is { InstanceCount: > 0, IsPaused: false };
-                if (runsInBothForms && !_runsInBothForms)
-                    JobLog.RunsInBothForms(_log, Name);
-                _runsInBothForms = runsInBothForms;
+                update(new HashSet<string>());
+                await Task.Delay(SingleJobCheckInterval, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                continue;
             }
-            catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException or ObjectDisposedException)
-            {
-                JobLog.FormsNotCompared(_log, Name, e.Message);
-            }
-            await Task.Delay(interval, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            using CancellationTokenSource polling = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            Task poll = ObserveAsync(_source.PollAsync(interval, update, polling.Token), cancellationToken);
+            do
+                await Task.Delay(interval, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            while (!cancellationToken.IsCancellationRequested && !await IsSingleJobActiveAsync(cancellationToken));
+
+            await polling.CancelAsync();
+            await poll;
         }
-        _runsInBothForms = false;
+
+        _awaitsSingleJob = false;
+    }
+
+    /// <returns>Whether the job runs without a source, or the previous result if the cluster is unavailable.</returns>
+    private async Task<bool> IsSingleJobActiveAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            bool isActive = await _cluster.GetAsync(Name, cancellationToken) is { InstanceCount: > 0, IsPaused: false };
+            if (isActive && !_awaitsSingleJob)
+                JobLog.RunsInBothForms(_log, Name);
+            _awaitsSingleJob = isActive;
+        }
+        catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException or ObjectDisposedException)
+        {
+            JobLog.FormsNotCompared(_log, Name, e.Message);
+        }
+
+        return _awaitsSingleJob;
     }
 
     private (bool IsEnabled, TimeSpan Interval) CurrentPolling() => (_template.IsEnabled, _template.Options.PartitionRefreshInterval);

@@ -167,14 +167,26 @@ public sealed class PartitionedJobRunnerTests : JobTest
     }
 
     [Fact]
-    public async Task A_job_that_runs_with_and_without_a_source_is_reported()
+    public async Task Partitions_do_not_run_while_other_instances_run_the_job_without_a_source()
     {
-        JobInstance plain = await StartAsync("old"), partitioned = await StartTenantsAsync("new", new Tenants("a"));
-        Assert.Contains("both forms run", await ProblemAsync(partitioned), StringComparison.Ordinal);
+        JobInstance plain = await StartAsync("old");
+        await PassAsync(59 * Minute);
+        JobInstance partitioned = await StartTenantsAsync("new", new Tenants("a"));
+        await PassAsync(Minute);
+        Assert.Null(Assert.Single(Work.Runs).Partition);
+        Assert.Contains("The partitions wait", await ProblemAsync(partitioned), StringComparison.Ordinal);
+
         await plain.DisposeAsync();
-        await PassAsync(Refresh);
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+        await PassAsync(Hour);
+        Assert.Equal([null, "a"], Work.Runs.Select(run => run.Partition));
         Assert.Null(await ProblemAsync(partitioned));
         Assert.Single(partitioned.Log.Lines, line => line.Id == 4297);
+
+        // The deployment is rolled back.
+        await StartAsync("older");
+        await PassAsync(Refresh);
+        Assert.Equal(0, (await partitioned.Client.Jobs.GetAsync($"{Name}/a"))?.InstanceCount ?? 0);
     }
 
     [Fact]
