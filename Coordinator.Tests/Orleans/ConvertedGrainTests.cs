@@ -1,5 +1,10 @@
 using Coordinator.Client.Orleans;
+using Coordinator.Grains.Backup;
+using Coordinator.Replica.State;
+using Coordinator.Tests.Backup;
 using Coordinator.Tests.Postgres;
+using Coordinator.Tests.State;
+using Npgsql;
 using Orleans;
 using Orleans.Hosting;
 
@@ -15,7 +20,7 @@ public sealed class ConvertedGrainTests(PostgresServer server) : SiloScenario(se
         await ReadyAsync();
         foreach (string key in (string[])["plain", "folder/", "folder_", "https://shop.example/a", "../a", "two\nlines", new('é', 600)])
         {
-            // The ADO.NET provider stores a state by its name and key, so the two grains need different keys.
+            // The ADO.NET provider stores a state by its name and key, so an unfenced grain needs another key.
             foreach (IBasketGrain basket in (IBasketGrain[])[Get<PlainBasketGrain>($"unfenced/{key}"), Get<FencedBasketGrain>(key)])
             {
                 Assert.Equal("a", await basket.AddAsync("a"));
@@ -44,6 +49,69 @@ public sealed class ConvertedGrainTests(PostgresServer server) : SiloScenario(se
         await Assert.ThrowsAsync<FenceLostException>(() => basket.ChangeAfterLossAsync(clears: true));
 
         Assert.Equal("ab", await basket.AddAsync("b"));
+    }
+
+    [Fact]
+    public async Task Two_classes_with_the_same_key_have_separate_states()
+    {
+        await ReadyAsync();
+        foreach (bool isConcurrent in (bool[])[false, true])
+        {
+            IBasketGrain basket = Get<FencedBasketGrain>($"{isConcurrent}");
+            IPurseGrain purse = Running[0].Grains.GetGrain<IPurseGrain>($"{isConcurrent}");
+            // An active grain that has not written yet has read the row that the other class is going to use.
+            if (isConcurrent)
+                await Task.WhenAll(purse.GetAsync(), Running[0].Grains.GetGrain<IFencedBasketGrain>($"{isConcurrent}").GetStoredTokenAsync());
+            else
+                await basket.AddAsync("");
+
+            await Task.WhenAll(basket.AddAsync("a"), purse.DepositAsync(5));
+            await basket.LeaveAsync();
+            await purse.LeaveAsync();
+
+            Assert.Equal(("ab", 7), (await basket.AddAsync("b"), (await purse.DepositAsync(2)).Balance));
+            await basket.ClearAsync();
+            await purse.LeaveAsync();
+            Assert.Equal(7, (await purse.GetAsync()).Balance);
+        }
+    }
+
+    [Fact]
+    public async Task State_stays_in_the_row_of_earlier_versions_and_a_renamed_class_does_not_start_empty()
+    {
+        await ReadyAsync();
+        IBasketGrain unfenced = Get<PlainBasketGrain>("a"), fenced = Get<FencedBasketGrain>("a");
+        await unfenced.AddAsync("a");
+
+        Assert.Equal("ab", await fenced.AddAsync("b"));
+        await fenced.LeaveAsync();
+
+        Assert.Equal(1, await ExecuteAsync("SET version = version WHERE grain_type = 'state' AND strpos(convert_from(payload, 'UTF8'), '\"b\"') > 0"));
+        await ExecuteAsync("SET payload = convert_to(replace(convert_from(payload, 'UTF8'), 'fencedbasket', 'cart'), 'UTF8') WHERE grain_type = 'state.owner'");
+        Assert.Contains("[GrainType(\"cart\")]", (await Assert.ThrowsAnyAsync<Exception>(() => fenced.AddAsync("c"))).ToString(), StringComparison.Ordinal);
+
+        async Task<int> ExecuteAsync(string update)
+        {
+            await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
+            await using NpgsqlCommand command = new($"UPDATE coordinator_orleans.grain_state {update}", connection);
+            return await command.ExecuteNonQueryAsync();
+        }
+    }
+
+    [Fact]
+    public async Task A_second_class_gets_no_row_that_the_previous_release_would_miss()
+    {
+        await StopAsync(Running[0]);
+        CoordinationState earlier = CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership() with { Group = 0 }, 1, new Coordinator.Raft.Term(1), featureLevel: FeatureLevels.KnownBefore);
+        ClusterRestore restore = new() { Files = [SnapshotFile.Parse(SavedStates.FileOf(SavedStates.Of(earlier)))], HoldBack = TimeSpan.Zero };
+        await StartAsync(Options() with { ConnectionString = Server.ConnectionString(await CreateDatabaseAsync()), Restore = restore });
+        await ReadyAsync();
+        await Get<FencedBasketGrain>("a").AddAsync("a");
+
+        Exception failure = await Assert.ThrowsAnyAsync<Exception>(() => Running[0].Grains.GetGrain<IPurseGrain>("a").DepositAsync(5));
+
+        Assert.Contains("confirm-upgrade", failure.ToString(), StringComparison.Ordinal);
     }
 
     protected override void Configure(ISiloBuilder silo)

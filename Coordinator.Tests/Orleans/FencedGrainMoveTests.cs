@@ -42,7 +42,7 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
                 """
                 UPDATE coordinator_orleans.grain_state
                 SET payload = convert_to(replace(convert_from(payload, 'UTF8'), '"Value":5', '"Value":105'), 'UTF8')
-                WHERE strpos(convert_from(payload, 'UTF8'), 'FencedState') > 0
+                WHERE strpos(convert_from(payload, 'UTF8'), '"Value":5') > 0
                 """,
                 connection);
             Assert.Equal(1, await write.ExecuteNonQueryAsync());

@@ -1,5 +1,6 @@
 using Orleans;
 using Orleans.Placement;
+using Orleans.Runtime;
 
 namespace Coordinator.Client.Orleans;
 
@@ -8,7 +9,8 @@ namespace Coordinator.Client.Orleans;
 /// </summary>
 /// <remarks>
 /// The grain provides the guarantees of <see cref="FencedGrain"/>. It stores <see cref="Grain{TGrainState}.State"/> in
-/// the storage provider that the Orleans attributes specify.
+/// the storage provider that the Orleans attributes specify. Grains of different classes have separate states, even if
+/// they have the same key.
 /// </remarks>
 /// <typeparam name="T">The type of the stored value.</typeparam>
 [Immovable]
@@ -17,7 +19,21 @@ public abstract class FencedGrain<T> : Grain<FencedState<T>>, IGrainBase
     private readonly GrainActivationLock _fence;
 
     /// <summary>Initializes a new instance of the <see cref="FencedGrain{T}"/> class.</summary>
-    protected FencedGrain() => _fence = new GrainActivationLock(this, () => GrainFactory, () => FenceName, () => FenceTimeout);
+    protected FencedGrain()
+        : this(new FencedGrainStorage<T>())
+    {
+    }
+
+    private FencedGrain(FencedGrainStorage<T> storage)
+        : base(storage)
+    {
+        _fence = new GrainActivationLock(this, () => GrainFactory, () => FenceName, () => FenceTimeout);
+        GrainContext?.ObservableLifecycle.Subscribe(nameof(FencedGrainStorage<>), GrainLifecycleStage.SetupState, _ =>
+        {
+            storage.Open(GrainContext);
+            return ReadStateAsync();
+        });
+    }
 
     /// <inheritdoc cref="FencedGrain.FencingToken"/>
     protected long FencingToken => _fence.Token;
