@@ -14,7 +14,7 @@ internal static class JoinCommandLineBuilder
     /// </summary>
     private static readonly string[] Own =
     [
-        "--join", "--listen", "--data", "--restore", "--floor", "--hold-back", "--Coordinator:Join", "--Coordinator:Listen",
+        "--join", "--listen", "--data", "--restore", "--floor", "--hold-back", "--keep-tokens", "--Coordinator:Join", "--Coordinator:Listen",
         "--Coordinator:DataFolder", "--Coordinator:Restore:", "--Coordinator:TrustStorage", "--Coordinator:Orleans:Endpoint",
         "--Coordinator:Orleans:GatewayPort", "--Coordinator:Orleans:SiloName", "--Coordinator:Orleans:Url", "--Coordinator:Orleans:Databases:",
         "--Coordinator:Cluster:", "--Coordinator:Certificate:Password", "--Coordinator:OperatorToken", "--ConnectionStrings:",

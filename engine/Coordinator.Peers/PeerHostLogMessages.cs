@@ -91,6 +91,11 @@ internal static partial class PeerHostLogMessages
         "Group {Group} was restored from a snapshot of cluster {Cluster} at index {Index}. Its log starts at index {Start}")]
     public static partial void Restored(ILogger logger, int group, Guid cluster, long index, long start);
 
+    [LoggerMessage(3017, LogLevel.Warning,
+        "The restore revoked the backup's {Count} access tokens, because some might have been revoked after the backup. "
+        + "Create new ones with the operator token, or restore again into empty databases with --keep-tokens true")]
+    public static partial void TokensRevoked(ILogger logger, int count);
+
     [LoggerMessage(3009, LogLevel.Warning,
         "Group {Group} was bootstrapped with {Stored} peers. The option Peers = {Wanted} is ignored because it applies only to the first start")]
     public static partial void PeersDiffer(ILogger log, int group, int stored, int wanted);

@@ -345,13 +345,11 @@ internal static class OptionsReader
         bool hasGracePeriod = settings.OptionalText("Restore:HoldBack") is not null;
         TimeSpan gracePeriod = settings.Duration(
             "Restore:HoldBack", ClusterRestore.LongestHold, TimeSpan.Zero, ClusterRestore.LongestHold);
+        bool keepsTokens = settings.Flag("Restore:KeepTokens", false);
         if (file is not null)
-        {
-            return new RestoreOptions(
-                file, long.Parse(floor, CultureInfo.InvariantCulture), hasGracePeriod ? gracePeriod : null);
-        }
-        if (hasGracePeriod || floor != "0")
-            settings.AddProblem("Coordinator:Restore:Floor and Coordinator:Restore:HoldBack require Coordinator:Restore:File (--restore).");
+            return new RestoreOptions(file, long.Parse(floor, CultureInfo.InvariantCulture), hasGracePeriod ? gracePeriod : null, keepsTokens);
+        if (hasGracePeriod || floor != "0" || keepsTokens)
+            settings.AddProblem("Coordinator:Restore:Floor, HoldBack and KeepTokens require Coordinator:Restore:File (--restore).");
         return null;
     }
 

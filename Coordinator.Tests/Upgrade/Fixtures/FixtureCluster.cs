@@ -116,7 +116,11 @@ internal sealed class FixtureCluster(string name, ITestOutputHelper output) : IA
         FixtureDatabase database = Databases.Values.First();
         await database.ExecuteAsync($"CREATE DATABASE {Restored}");
 
-        string[] args = [.. AddressOf(Restored), "--Coordinator:Host", "Embedded", "--Coordinator:Secrets:KeyFile", StoredFixture.KeyFile, "--restore", backup];
+        string[] args =
+        [
+            .. AddressOf(Restored), "--Coordinator:Host", "Embedded", "--Coordinator:Secrets:KeyFile", StoredFixture.KeyFile, "--restore", backup,
+            "--keep-tokens", "true",
+        ];
         _servers.Add(new InProcessServer(args, $"{database.ConnectionString};Database={Restored}", _log.Enqueue));
         await _servers[^1].Ready.WaitAsync(StartTimeout);
         return $"http://127.0.0.1:{Home(Restored).Port}";

@@ -26,6 +26,7 @@ internal static class CommandLine
                                     with one file per group; use the same value on all servers
           --floor N                 with --restore: minimum initial log index and revision
           --hold-back TIME          with --restore: grace period without grants (default: {DefaultGracePeriod})
+          --keep-tokens true        with --restore: keep the backup's access tokens, even those revoked after the backup
           --Coordinator:NAME VALUE  set any option of the Coordinator section in appsettings.json
           --ConnectionStrings:Coordinator "Host=…"   use this PostgreSQL server instead of a private one
 
@@ -53,6 +54,7 @@ internal static class CommandLine
         [Restore] = "Coordinator:Restore:File",
         ["--floor"] = "Coordinator:Restore:Floor",
         ["--hold-back"] = "Coordinator:Restore:HoldBack",
+        ["--keep-tokens"] = "Coordinator:Restore:KeepTokens",
         ["--require-authentication"] = "Coordinator:RequireAuthentication",
         ["--allow-insecure"] = "Coordinator:AllowInsecure",
     };

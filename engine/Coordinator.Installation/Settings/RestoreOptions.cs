@@ -13,7 +13,8 @@ namespace Coordinator.Installation;
 /// The grace period after the restore, during which no locks are granted. If <see langword="null"/>, the grace period
 /// is the longest time for which a client of the original cluster can still use a lock.
 /// </param>
-internal sealed record RestoreOptions(string File, long Floor, TimeSpan? GracePeriod)
+/// <param name="KeepsTokens">Whether the access tokens in the files stay valid.</param>
+internal sealed record RestoreOptions(string File, long Floor, TimeSpan? GracePeriod, bool KeepsTokens = false)
 {
     private const string Pattern = "*.snapshot";
 
@@ -27,7 +28,7 @@ internal sealed record RestoreOptions(string File, long Floor, TimeSpan? GracePe
     /// </exception>
     public ClusterRestore Open(int groups)
     {
-        ClusterRestore restore = new() { Files = [.. FilesIn(File).Select(OpenFile)], Floor = Floor, HoldBack = GracePeriod };
+        ClusterRestore restore = new() { Files = [.. FilesIn(File).Select(OpenFile)], Floor = Floor, HoldBack = GracePeriod, KeepTokens = KeepsTokens };
         return restore.Problem(groups) is { } problem
             ? throw new StartupException(ExitCode.BadSnapshot, $"Cannot restore {File}: {problem}.")
             : restore;

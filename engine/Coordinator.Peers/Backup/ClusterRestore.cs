@@ -29,6 +29,12 @@ public sealed record ClusterRestore
     public TimeSpan? HoldBack { get; init; }
 
     /// <summary>
+    /// Whether the access tokens in the files stay valid, including those that were revoked after the backup. The
+    /// default is <see langword="false"/>, which revokes all of them. The operator token always stays valid.
+    /// </summary>
+    public bool KeepTokens { get; init; }
+
+    /// <summary>
     /// The default grace period after a restore. It is the longest time for which a client of the original cluster can
     /// still use a lock that it held.
     /// </summary>
@@ -38,6 +44,8 @@ public sealed record ClusterRestore
     /// <see cref="HoldBack"/>.
     /// </remarks>
     public static TimeSpan LongestHold => Contracts.Limits.TtlMax + Contracts.Limits.LockDelayMax;
+
+    internal int RevokedTokens => KeepTokens ? 0 : Files.Sum(file => file.State.AccessTokens.ById.Count);
 
     internal long GracePeriodUs => (long)(HoldBack ?? LongestHold).TotalMicroseconds;
 
@@ -86,8 +94,15 @@ public sealed record ClusterRestore
 
     private static long MicrosecondsOf(DateTimeOffset now) => now.ToUnixTimeMilliseconds() * 1000;
 
-    internal CoordinationState Create(GroupMembership membership, long start, Term term) =>
-        RestoredState.Of(Files[membership.Group].State, membership, start, term, GracePeriodUs);
+    internal CoordinationState Create(GroupMembership membership, long start, Term term)
+    {
+        CoordinationState state = RestoredState.Of(Files[membership.Group].State, membership, start, term, GracePeriodUs);
+
+        // A backup cannot show which of its tokens were revoked later.
+        if (!KeepTokens)
+            state.AccessTokens.Clear();
+        return state;
+    }
 
     private static bool IsProblem(string? problem) => problem is not null;
 

@@ -55,5 +55,7 @@ internal sealed class ClusterBootstrapper(int groups, StateSettings state, Clust
     {
         foreach (SnapshotFile file in restore?.Files ?? [])
             PeerHostLogMessages.Restored(log, file.Header.Group, file.Header.ClusterId, file.Header.Index, startIndex);
+        if (restore is { RevokedTokens: > 0 and var revoked })
+            PeerHostLogMessages.TokensRevoked(log, revoked);
     }
 }

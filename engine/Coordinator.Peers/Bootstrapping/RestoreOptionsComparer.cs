@@ -68,12 +68,16 @@ internal static class RestoreOptionsComparer
         }
         if (theirs.Floor != own.Floor)
             return ($"with --floor {theirs.Floor}", $"with --floor {own.Floor}");
+        if (theirs.RevokesTokens != own.RevokesTokens)
+            return (DescribeTokens(theirs), DescribeTokens(own));
         return theirs.HoldBackUs == own.HoldBackUs ? null : (DescribeGracePeriod(theirs), DescribeGracePeriod(own));
     }
 
     private static string Describe(RestoreOrder? order, int group = 0) => order is null
         ? "nothing"
         : $"group {group} from the file with sha256 {Convert.ToHexStringLower(order.Files[group].Span)}";
+
+    private static string DescribeTokens(RestoreOrder order) => order.RevokesTokens ? "without --keep-tokens" : "with --keep-tokens true";
 
     private static string DescribeGracePeriod(RestoreOrder order) => FormattableString.Invariant($"with --hold-back {order.HoldBackUs / 1e6}s");
 }

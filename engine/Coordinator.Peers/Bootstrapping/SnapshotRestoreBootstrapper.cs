@@ -24,7 +24,7 @@ internal static class SnapshotRestoreBootstrapper
     {
         if (restore is null)
             return null;
-        var order = new RestoreOrder { Floor = restore.Floor, HoldBackUs = restore.GracePeriodUs };
+        var order = new RestoreOrder { Floor = restore.Floor, HoldBackUs = restore.GracePeriodUs, RevokesTokens = restore.RevokedTokens > 0 };
         order.Files.Add(restore.Files.Select(file => ByteString.CopyFrom(file.Sha256.Span)));
         return order;
     }

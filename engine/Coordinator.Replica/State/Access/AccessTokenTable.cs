@@ -67,6 +67,14 @@ internal sealed class AccessTokenTable
         _byHash.Add(token.Hash, token);
     }
 
+    public void Clear()
+    {
+        var tokens = new List<StoredAccessToken>();
+        foreach (StoredAccessToken token in _byId.All())
+            tokens.Add(token);
+        tokens.ForEach(Remove);
+    }
+
     public static AccessTokenInfo Describe(StoredAccessToken token) => new()
     {
         TokenId = token.Id,

@@ -107,7 +107,7 @@ internal sealed class Authenticator(
         if (error != ErrorCode.Ok)
             return (null, error, "The access token cannot be verified right now. Try again later.");
         if (found is null)
-            return Reject("The access token is invalid, has expired or was revoked.");
+            return Reject("The access token is invalid, has expired or was revoked, for example by a restore. Create one with coordctl token create.");
 
         Identity identity = new() { Name = found.Identity, Groups = { found.Groups }, Address = address };
         return (new Caller(identity, cancelled => tokens.IsStillValidAsync(token, cancelled)), ErrorCode.Ok, "");
