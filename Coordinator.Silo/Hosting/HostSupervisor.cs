@@ -3,7 +3,6 @@ using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers;
 using Coordinator.Peers.Startup;
-using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Silo.Backups;
 using Coordinator.Silo.Hosts;

@@ -68,6 +68,7 @@ internal sealed class WebServer : IAsyncDisposable
             http.Jwt = options.Jwt;
             http.RequestsPerSecondMax = options.RequestsPerSecond;
             http.SecretKeys = options.SecretKeys;
+            http.Secrets.AllowsGeneratedKey = options.AllowsGeneratedKey;
             http.SecretPrefixes = options.SecretPrefixes;
             http.CheckedPrefixes = options.CheckedPrefixes;
         });

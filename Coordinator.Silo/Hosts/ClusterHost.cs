@@ -5,7 +5,6 @@ using Coordinator.Grains.Backup;
 using Coordinator.Grains.Storage;
 using Coordinator.Peers.Startup;
 using Coordinator.Peers.Storage;
-using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Silo.Hosting;
 using Coordinator.Silo.Links;

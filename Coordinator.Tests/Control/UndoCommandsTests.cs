@@ -119,14 +119,6 @@ public sealed class UndoCommandsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_unencrypted_secret_is_reported_to_its_writer()
-    {
-        Assert.Contains("secrets/a is stored unencrypted", await RunAsync(0, "config", "put", "secrets/a", "1"), StringComparison.Ordinal);
-        Assert.DoesNotContain("unencrypted", await RunAsync(0, "config", "put", "plain/a", "1"), StringComparison.Ordinal);
-        Assert.Contains("SecretsUnencrypted", (await _silo.SendAsync("GET", "/v1/status")).Text, StringComparison.Ordinal);
-    }
-
-    [Fact]
     public async Task A_JSON_error_does_not_quote_the_rest_of_the_value()
     {
         string warning = await RunAsync(0, "config", "put", "app/Db", """{"Tls": tru, "Password": "hunter2"}""");

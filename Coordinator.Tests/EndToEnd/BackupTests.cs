@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Http.Json;
 using System.Text.Json;
 using Coordinator.Installation.Postgres;
 using Coordinator.Peers.Startup;
@@ -20,14 +22,17 @@ public sealed class BackupTests
     public async Task A_snapshot_saved_from_one_server_can_be_restored_on_a_new_server()
     {
         using TestSiloFolder before = new();
-        string file = Path.Combine(before.Folder, "group.snapshot");
+        string file = Path.Combine(before.Folder, "group.snapshot"), token;
         await using (SiloProcess silo = SiloProcess.Start(before))
         {
             await silo.ReadyAsync();
             await Http.PutAsync(new Uri(before.Address, "/v1/config/app/colour"), new StringContent("blue"));
+            await Http.PutAsync(new Uri(before.Address, "/v1/config/secrets/a"), new StringContent("swordfish"));
+            HttpResponseMessage created = await Http.PostAsJsonAsync(new Uri(before.Address, "/v1/access/tokens"), new { identity = "shop" });
+            token = (await created.Content.ReadFromJsonAsync<JsonElement>()).GetProperty("token").GetString()!;
 
             string saved = await RunAsync(ExitCode.Stopped, "snapshot", "save", file, "--url", before.Address.ToString());
-            Assert.Contains("keys           1,", saved, StringComparison.Ordinal);
+            Assert.Contains("keys           2,", saved, StringComparison.Ordinal);
             string again = await RunAsync(ExitCode.Failed, "snapshot", "save", file, "--url", before.Address.ToString());
             Assert.Contains("already exists", again, StringComparison.Ordinal);
             Assert.Equal([file], Directory.GetFiles(before.Folder));
@@ -39,7 +44,14 @@ public sealed class BackupTests
         await using SiloProcess restored = SiloProcess.Start(after, "--restore", file, "--hold-back", "1s");
         await restored.ReadyAsync();
         Assert.Equal("blue", await Http.GetStringAsync(new Uri(after.Address, "/v1/config/app/colour")));
+
+        // The snapshot carries the generated key of its secrets, but no access token survives.
+        Assert.Equal(0, (await File.ReadAllBytesAsync(file)).AsSpan().Count("swordfish"u8));
+        Assert.Equal("swordfish", await Http.GetStringAsync(new Uri(after.Address, "/v1/config/secrets/a")));
+        using HttpClient former = new() { DefaultRequestHeaders = { Authorization = new("Bearer", token) } };
+        Assert.Equal(HttpStatusCode.Unauthorized, (await former.GetAsync(new Uri(after.Address, "/v1/config/app/colour"))).StatusCode);
         await restored.StopAsync();
+        Assert.Contains("--keep-tokens", restored.Output, StringComparison.Ordinal);
 
         // A second restore must fail, because it would overwrite the data that the first restore created.
         await using SiloProcess twice = SiloProcess.Start(after, "--restore", file);

@@ -37,7 +37,7 @@ public sealed class SecretSpellingTests
         ConfigRecord plaintext = group.Log.State.Config.Find(key)!;
         group.Log.Apply(new() { RaiseFeatureLevel = new() { Level = FeatureLevels.Known } });
 
-        Assert.Matches($"1 secret is stored unencrypted.*{key}.*Write each secret again", (await silo.SendAsync("GET", "/v1/status")).Text);
+        Assert.Matches($"1 secret is stored unencrypted.*{key}.*encrypt-secrets", (await silo.SendAsync("GET", "/v1/status")).Text);
         Assert.Equal(value, (await silo.SendAsync("GET", $"/v1/config/{key}")).Text);
         Assert.DoesNotContain("warning", (await silo.SendAsync("PUT", $"/v1/config/{key}", value)).Text, StringComparison.Ordinal);
         Assert.True(SecretKey.IsEncrypted(group.Log.State.Config.Find(key)!.ValueSpan));
@@ -52,8 +52,8 @@ public sealed class SecretSpellingTests
     public async Task Permissions_match_keys_exactly_and_limit_the_names_in_the_status()
     {
         await using RolloutServer server = await RolloutServer.StartAsync(options => options.SecretPrefixes = ["app/Vault/"]);
-        await server.Operator.PutAsync(Key, "1");
-        await server.Operator.PutAsync("app/Vault/A", "1");
+        server.Group.Log.Put(Key, "1");
+        server.Group.Log.Put("app/Vault/A", "1");
         string? token = (await server.SendAsync("POST", "/v1/access/tokens", """{"identity":"vera"}""")).Json.GetProperty("token").GetString();
         await server.AllowAsync(("vera", """{"permissions":["read"],"prefix":"app/Vault/"}"""));
         using HttpClient http = new() { DefaultRequestHeaders = { Authorization = new("Bearer", token) } };

@@ -52,7 +52,7 @@ public sealed class ArchiveTests
     {
         Put("app/a", "old-plain");
         Put("late/a", "old-late");
-        Apply(new() { PutConfig = new() { Key = "marked", Value = ByteString.CopyFrom([.. SecretPrefixSet.CiphertextMark, .. "old-marked"u8]) } });
+        Apply(new() { PutConfig = new() { Key = "marked", Value = ByteString.CopyFrom([.. SecretKey.Mark, .. "old-marked"u8]) } });
         long first = Put("vault/a", "old-secret");
         Apply(new() { DeleteConfig = new() { Key = "vault/a" }, SecretPrefixes = new() { Prefixes = { "vault/" } } });
         Put("late/a", "");

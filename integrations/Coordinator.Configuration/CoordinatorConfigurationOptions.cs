@@ -58,8 +58,10 @@ public sealed class CoordinatorConfigurationOptions
     /// Coordinator is unavailable.
     /// </summary>
     /// <remarks>
-    /// The file contains the values as plain text and is readable only by its owner. If several sources of one
-    /// configuration have the same path, each source after the first writes its own file in the same folder.
+    /// The file is readable only by its owner. Secrets and passwords are encrypted with the key of an application that
+    /// hosts Coordinator, or else with a generated key in a file whose path is this one followed by <c>.key</c>. If
+    /// several sources of one configuration have the same path, each source after the first writes its own file in the
+    /// same folder.
     /// </remarks>
     /// <value>The default is <see langword="null"/>, which disables the local copy.</value>
     public string? CacheFile { get; set; }

@@ -46,6 +46,7 @@ internal static class InApplicationRegistration
         // The endpoint of MapCoordinator accepts the host names in the application's own AllowedHosts setting.
         services.AddInterfaceServices().Configure<IConfiguration>((options, built) => options.AllowedHosts =
             built["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts ? hosts : ["*"]);
+        services.Configure<HttpInterfaceOptions>(options => options.Secrets.AllowsGeneratedKey = settings.IsResettable);
         services.AddCoordinatorClient();
         // Bind first, so that code takes precedence regardless of the order of the calls.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<CoordinatorClientOptions>>(provider => new ConfigureOptions<CoordinatorClientOptions>(

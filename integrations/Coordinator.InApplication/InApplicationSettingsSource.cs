@@ -44,6 +44,7 @@ internal sealed class InApplicationSettingsSource(
     {
         IsResettable = IsResettable,
         HasSeveralPeers = IsInApplicationSilo,
+        SecretKeys = () => _interfaces.Secrets.Keys,
     };
 
     public InstanceEnvironment ReadEnvironment(IConfiguration current) => new CoordinatorSectionBinder(current).ReadEnvironment(environment);

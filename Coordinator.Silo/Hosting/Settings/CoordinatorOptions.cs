@@ -29,11 +29,17 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// <summary>Whether anonymous requests are rejected, except for health checks.</summary>
     public required bool RequireAuthentication { get; init; }
 
-    /// <summary>The encryption keys for secret values. If empty, the values are stored as plaintext.</summary>
+    /// <summary>The configured encryption keys for secret values.</summary>
     public required IReadOnlyList<ReadOnlyMemory<byte>> SecretKeys { get; init; }
 
     /// <summary>The file that contains the encryption keys, or null if there is none.</summary>
     public string? SecretKeyPath { get; init; }
+
+    /// <summary>
+    /// Whether the server generates a key if none is configured. Such a key is stored with the data, so the data must
+    /// be in the server's own data directory.
+    /// </summary>
+    public bool AllowsGeneratedKey { get; init; }
 
     public required IReadOnlyList<string> SecretPrefixes { get; init; }
 
@@ -146,7 +152,14 @@ internal sealed record CoordinatorOptions : StorageOptions
             LosslessFailovers = LosslessFailovers,
             Memory = StorageWritePositionCache,
         },
-        Interfaces = new() { SecretKeys = SecretKeys, SecretPrefixes = SecretPrefixes, CheckedPrefixes = CheckedPrefixes, LocalUsers = LocalUsers?.Guard },
+        Interfaces = new()
+        {
+            SecretKeys = SecretKeys,
+            SecretPrefixes = SecretPrefixes,
+            CheckedPrefixes = CheckedPrefixes,
+            LocalUsers = LocalUsers?.Guard,
+            Secrets = { AllowsGeneratedKey = AllowsGeneratedKey },
+        },
         AllowFsyncOff = AllowFsyncOff,
         Peers = Peers,
         Groups = Groups,

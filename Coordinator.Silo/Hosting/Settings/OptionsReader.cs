@@ -110,6 +110,8 @@ internal static class OptionsReader
             Postgres = storage.Postgres,
             ConnectionString = storage.ConnectionString,
         };
+        options = options with { AllowsGeneratedKey = options is { ConnectionString: null, Cluster: null, Orleans: null or { Databases.Count: 0 } } };
+
         // Peer databases need no additional database. An existing private PostgreSQL may still store the membership.
         return options is { ConnectionString: null, Orleans.Databases: { Count: > 0 } databases } && !PostgresFolder.HasClusterFor(options.SharedFolder)
             ? options with { ConnectionString = databases.MinBy(database => database.Key, StringComparer.Ordinal).Value }

@@ -2,8 +2,8 @@ using System.Security.Cryptography;
 using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Contracts;
-using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
+using Coordinator.Tests.Control;
 using Coordinator.Tests.Integrations.Configuration;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.DependencyInjection;
@@ -34,8 +34,43 @@ public class InApplicationInterfaceOptionsTests(PostgresServer server) : InAppli
         Assert.True(SecretKey.IsEncrypted(Assert.Single(stored.Entries).Value.Span));
         Assert.Equal("swordfish", (await Of(instance).Configuration.GetAsync(Key))?.GetString());
         HostApplicationBuilder next = BuilderWithSecretKey();
-        next.Configuration.AddCoordinator("secrets/");
+        string cache = Path.Combine(Folder, "cache", "settings.json");
+        next.Configuration.AddCoordinator("secrets/", options => options.CacheFile = cache);
         Assert.Equal("swordfish", next.Configuration["Shop:Password"]);
+
+        // The application's key encrypts the cache, so no key is stored next to it.
+        Assert.Equal([cache], Directory.GetFiles(Path.GetDirectoryName(cache)!));
+        Assert.DoesNotContain(Convert.ToBase64String("swordfish"u8), await File.ReadAllTextAsync(cache), StringComparison.Ordinal);
+        HostApplicationBuilder offline = Builder($"Host=127.0.0.1;Port={FreePort.Find()};Database=shop");
+        offline.Services.Configure<HttpInterfaceOptions>(options => options.SecretKeys = [_secretKey]);
+        offline.Configuration.AddCoordinator("secrets/", options => (options.CacheFile, options.StartTimeout) = (cache, TimeSpan.FromMilliseconds(100)));
+        Assert.Equal("swordfish", offline.Configuration["Shop:Password"]);
+    }
+
+    [Fact]
+    public async Task Development_generates_a_key_that_another_machine_can_use()
+    {
+        IHost instance = await StartAsync(Builder(environment: Environments.Development));
+
+        await Of(instance).Configuration.PutAsync(Key, "swordfish");
+
+        QueryAnswer stored = await instance.GetRunningHost()!.Groups[0].QueryAsync(new Query { GetConfig = new() { Key = Key } }, CancellationToken.None);
+        Assert.True(SecretKey.IsEncrypted(Assert.Single(stored.Entries).Value.Span));
+        await StopAsync(instance);
+        HostApplicationBuilder other = Builder(folder: Path.Combine(Folder, "other"), environment: Environments.Development);
+        other.Configuration.AddCoordinator("secrets/");
+        Assert.Equal("swordfish", other.Configuration["Shop:Password"]);
+        Assert.Equal("swordfish", (await new CoordctlRunner("").RunAsync("config", "get", Key, "--database", ConnectionString)).Output.TrimEnd());
+    }
+
+    [Fact]
+    public async Task Production_rejects_a_secret_without_a_key()
+    {
+        CoordinatorConfiguration configuration = Of(await StartAsync()).Configuration;
+
+        CoordinatorException rejection = await Assert.ThrowsAnyAsync<CoordinatorException>(() => configuration.PutAsync(Key, "swordfish"));
+
+        Assert.Contains("openssl rand -base64 32", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -222,7 +222,10 @@ public sealed class InApplicationRepairTests(PostgresServer server) : InApplicat
     [Trait("Category", "Extended")]
     public async Task The_status_names_an_unencrypted_secret()
     {
-        await Of(await StartAsync()).Configuration.PutAsync("SECRETS__A", "1");
+        IHost instance = await StartAsync();
+        await PutAsync(instance, "1");
+        await instance.GetRunningHost()!.Groups[0].ExecuteAsync(
+            new() { PutConfig = new() { Key = "SECRETS__A", Value = Google.Protobuf.ByteString.CopyFromUtf8("1") } }, CancellationToken.None);
 
         CoordctlResult status = await new CoordctlRunner("").RunAsync("status", "--database", ConnectionString);
 

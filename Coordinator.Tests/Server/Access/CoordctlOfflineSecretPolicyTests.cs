@@ -30,7 +30,8 @@ public sealed class CoordctlOfflineSecretPolicyTests
             SecretValueProtector.Of(new CoordctlOfflineSecretPolicy([new byte[32]], CopiesCiphertext: false).OptionsFor(_group.State), [gateway]);
 
         Assert.Equal(isSecret, without.Check(Put(key, "new"u8)) is not null);
-        Assert.Equal(isSecret, SecretKey.IsEncrypted(with.Protect(Put(key, "new"u8)).PutConfig.Value.Span));
+        Command encrypted = await with.ProtectAsync(gateway, Put(key, "new"u8), CancellationToken.None);
+        Assert.Equal(isSecret, SecretKey.IsEncrypted(encrypted.PutConfig.Value.Span));
     }
 
     [Fact]

@@ -71,8 +71,7 @@ public sealed class SecretValueTests
         await using StateMachineGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group);
-        // While no silo has an encryption key, all values are stored unencrypted.
-        Assert.Equal(HttpStatusCode.OK, (await other.SendAsync("PUT", "/v1/config/secrets/early", "visible")).Status);
+        group.Log.Put("secrets/early", "visible");
         Assert.Equal("visible", (await other.SendAsync("GET", "/v1/config/secrets/early")).Text);
 
         await first.SendAsync("PUT", "/v1/config/secrets/password", "hunter2");
@@ -127,8 +126,9 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public void Secrets_in_transactions_are_encrypted_and_decrypted_but_cannot_be_compared()
+    public async Task Secrets_in_transactions_are_encrypted_and_decrypted()
     {
+        await using StateMachineGateway group = new();
         SecretValueProtector secrets = new(() => [new SecretKey(Key.Span)], ["secrets/"], () => []);
         PutConfig put = new() { Key = "secrets/a", Value = ByteString.CopyFromUtf8("hunter2") };
         Command command = new()
@@ -136,7 +136,7 @@ public sealed class SecretValueTests
             Transaction = new Transaction { Then = { new ConfigOperation { Put = put } }, Else = { new ConfigOperation { Put = put } } },
         };
 
-        Command kept = secrets.Protect(command);
+        Command kept = await secrets.ProtectAsync(group, command, CancellationToken.None);
         Assert.Equal("hunter2", put.Value.ToStringUtf8());
         ByteString encrypted = kept.Transaction.Then[0].Put.Value;
         Assert.Equal(encrypted, kept.Transaction.Else[0].Put.Value);
@@ -149,7 +149,7 @@ public sealed class SecretValueTests
         Assert.Equal("hunter2", secrets.Reveal(page).Events[0].Previous.Value.ToStringUtf8());
         Assert.Equal(encrypted, entry.Value);
 
-        command.Transaction.Compares.Add(new Compare { Key = "secrets/a", Value = ByteString.CopyFromUtf8("hunter2") });
+        command.Transaction.Compares.Add(new Compare { Key = "~releases/secrets/~release", Value = ByteString.CopyFromUtf8("hunter2") });
         Assert.Equal(ErrorCode.InvalidRequest, secrets.Check(command)?.Code);
         put.Value = ByteString.CopyFrom(new byte[Limits.ValueBytesMax]);
         Assert.Equal(ErrorCode.ValueTooLarge, secrets.Check(new Command { PutConfig = put })?.Code);

@@ -24,8 +24,9 @@ public sealed class ConsoleListTests(ChromiumFixture chromium) : IClassFixture<C
     [ChromiumFact]
     public async Task Lists_show_values_permits_and_actions_and_hide_internal_keys()
     {
-        foreach (string key in (string[])["app/a", "app/b", "app/~partitions/plan", "~releases2/app/~release", "secrets/key"])
+        foreach (string key in (string[])["app/a", "app/b", "app/~partitions/plan", "~releases2/app/~release"])
             await SendAsync("PUT", $"/v1/config/{key}", "<i>5</i>");
+        _group.Log.Put("secrets/key", "<i>5</i>");
         string session = await _silo.CreateSessionAsync();
         await SendAsync("POST", "/v1/semaphores/build/acquire", $$"""{"sessionId":"{{session}}","permits":2,"limit":5}""");
 

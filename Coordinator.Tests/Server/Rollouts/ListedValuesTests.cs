@@ -9,9 +9,9 @@ public sealed class ListedValuesTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_key_search_returns_small_values_on_request_and_masks_secrets(bool isEncrypted)
+    public async Task A_key_search_returns_small_values_on_request_and_masks_secrets(bool hasConfiguredKey)
     {
-        await using RolloutServer server = await StartAsync(isEncrypted);
+        await using RolloutServer server = await StartAsync(hasConfiguredKey);
         await server.Operator.PutAsync("app/Empty", "");
         await server.Operator.PutAsync("app/Fits", new string('x', 512));
         await server.Operator.PutAsync("app/Large", new string('x', 513));
@@ -26,9 +26,9 @@ public sealed class ListedValuesTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_rollout_lists_its_values_on_request_and_masks_secrets(bool isEncrypted)
+    public async Task A_rollout_lists_its_values_on_request_and_masks_secrets(bool hasConfiguredKey)
     {
-        await using RolloutServer server = await StartAsync(isEncrypted);
+        await using RolloutServer server = await StartAsync(hasConfiguredKey);
         await server.Operator.PutAsync("app/Items", "5");
         await server.Operator.PutAsync("app/Old", new byte[] { 0xFF });
         await server.Operator.PutAsync("app/Secrets/Password", "hunter2");
@@ -57,9 +57,9 @@ public sealed class ListedValuesTests
     [Fact]
     public async Task A_key_search_masks_the_record_of_a_rollout_without_an_encryption_key()
     {
-        await using RolloutServer server = await StartAsync(isEncrypted: false);
+        await using RolloutServer server = await RolloutServer.StartAsync();
         await server.SendAsync("POST", "/v1/releases", """
-            {"prefix":"app/","first":"canary","unchecked":true,"changes":[{"put":"app/Secrets/Password","value":"hunter2"}]}
+            {"prefix":"app/","first":"canary","unchecked":true,"changes":[{"put":"app/Password","value":"hunter2"}]}
             """);
 
         JsonElement keys = (await server.SendAsync("GET", "/v1/keys?values=true")).Json.GetProperty("keys");
@@ -67,10 +67,11 @@ public sealed class ListedValuesTests
         Assert.Equal("secret=True", Assert.Single(Describe(keys, "value", "valueBytes", "secret").Distinct()));
     }
 
-    private static Task<RolloutServer> StartAsync(bool isEncrypted) => RolloutServer.StartAsync(options =>
+    private static Task<RolloutServer> StartAsync(bool hasConfiguredKey) => RolloutServer.StartAsync(options =>
     {
         options.SecretPrefixes = ["app/Secrets/"];
-        if (isEncrypted)
+        options.Secrets.AllowsGeneratedKey = true;
+        if (hasConfiguredKey)
             options.SecretKeys = [new byte[32]];
     });
 

@@ -51,7 +51,7 @@ public sealed class RolloutRecordTests : IAsyncLifetime
         await rollout.PublishAsync(RolloutServer.Unchecked, CancellationToken.None);
         Assert.False(IsEncrypted());
 
-        bool IsEncrypted() => Coordinator.Server.Access.SecretKey.IsEncrypted(_server.Group.Log.State.Config.Find(RecordKey)!.ValueSpan);
+        bool IsEncrypted() => SecretKey.IsEncrypted(_server.Group.Log.State.Config.Find(RecordKey)!.ValueSpan);
     }
 
     [Fact]
@@ -124,8 +124,8 @@ public sealed class RolloutRecordTests : IAsyncLifetime
     [InlineData("canary")]
     public async Task A_record_loses_its_plaintext_when_a_prefix_becomes_secret_and_can_still_be_reverted(string? canary)
     {
-        await Stored.ImportAsync("app/", [new("Db:Password", "old-secret"), new("Secrets:Token", "old-token"), new("User", "old")]);
-        Setting[] changes = [new("Db:Password", "new-secret"), new("User", "new"), new("Secrets:Token", canary is null ? "new-token" : "old-token")];
+        await Stored.ImportAsync("app/", [new("Db:Account", "old-secret"), new("Secrets:Token", "old-token"), new("User", "old")]);
+        Setting[] changes = [new("Db:Account", "new-secret"), new("User", "new"), new("Secrets:Token", canary is null ? "new-token" : "old-token")];
         SettingsRelease rollout = await Stored.RollOutAsync("app/", changes, canary, RolloutServer.Unchecked);
         Assert.Contains("-secret", ReadRaw(), StringComparison.Ordinal);
         SecretValueProtector restarted = new(() => [new SecretKey(new byte[32])], ["app/Secrets/", "app/Db/"], () => []);
@@ -137,7 +137,7 @@ public sealed class RolloutRecordTests : IAsyncLifetime
         Assert.DoesNotContain("-secret", ReadRaw(), StringComparison.Ordinal);
         Assert.Equal(revision, _server.Group.Log.State.Revision);
         await rollout.PublishAsync(RolloutServer.Unchecked, CancellationToken.None);
-        Assert.Equal("new-secret", (await Stored.GetAsync("app/Db/Password"))!.GetString());
+        Assert.Equal("new-secret", (await Stored.GetAsync("app/Db/Account"))!.GetString());
         Assert.Empty(await rollout.DropAsync());
         Assert.Equal(["old-secret", "old-token", "old"], (await Stored.SnapshotAsync("app/")).Entries.Select(entry => entry.GetString()));
 

@@ -1,5 +1,5 @@
+using Coordinator.Contracts;
 using Coordinator.Installation;
-using Coordinator.Server.Access;
 using Coordinator.Silo.Hosting;
 using Coordinator.Tests.Guarantees.Signals;
 using Microsoft.Extensions.Configuration;

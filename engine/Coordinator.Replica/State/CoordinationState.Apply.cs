@@ -578,6 +578,9 @@ internal sealed partial class CoordinationState
         if (command.SecretPrefixes is { } secrets && context.Level >= FeatureLevels.SettingsArchive)
             Config.Archive.AddSecretPrefixes(secrets.Prefixes, secrets.KeyId);
 
+        if (command.SecretPrefixes is { GeneratedKeys: { Count: > 0 } keys } && context.Level >= FeatureLevels.GeneratedKeys)
+            Config.Archive.Secrets.AddGeneratedKeys(keys);
+
         if (command.CompactConfig is { Key.Length: > 0 } erase && context.Level >= FeatureLevels.StoragePurges)
         {
             ErasedIndex = AppliedIndex;

@@ -201,6 +201,12 @@ internal static class FeatureLevels
     /// <summary>The level from which every peer removes erased values from its storage, and reports that.</summary>
     internal const int StoragePurges = 14;
 
+    /// <summary>The level from which servers that have a key also encrypt the passwords that they detect.</summary>
+    internal const int EncryptedPasswords = 16;
+
+    /// <summary>The level from which a group stores the encryption keys that servers have generated.</summary>
+    internal const int GeneratedKeys = 16;
+
     /// <summary>The level from which an application's configuration can switch the cluster's connection mode.</summary>
     internal const int ConfiguredConnections = 13;
 
@@ -274,6 +280,7 @@ internal static class FeatureLevels
         ArgumentNullException.ThrowIfNull(command);
         return command switch
         {
+            { SecretPrefixes.GeneratedKeys.Count: > 0 } => GeneratedKeys,
             { AcquireLock.AtLeastUs: > 0 } => LeastHolds,
             { AcquireLock.Run: not null } => Jobs,
             { AcquireLock.Upgradeable: true } => UpgradeableLocks,

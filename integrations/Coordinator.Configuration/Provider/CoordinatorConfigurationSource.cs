@@ -48,7 +48,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
             ? DefaultSettingsTransport.TryConnect(builder, client)
             : null;
         EarlierSources sources = new(earlier) { Root = builder as IConfigurationRoot };
-        return _built = new CoordinatorConfigurationProvider(prefix, options, client, StartupWaitBudget.Of(builder), own, CacheFileIn(builder), sources)
+        return _built = new CoordinatorConfigurationProvider(prefix, options, client, StartupWaitBudget.Of(builder), own, CacheFileIn(builder, own), sources)
         {
             Transport = transport,
         };
@@ -57,7 +57,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
     /// <summary>
     /// Selects the cache file. Of several sources with the same path, only the first one writes to it.
     /// </summary>
-    private SettingsCacheFile? CacheFileIn(IConfigurationBuilder builder)
+    private SettingsCacheFile? CacheFileIn(IConfigurationBuilder builder, InApplicationClusterAccessor? own)
     {
         if (CachePath is not { } path)
             return null;
@@ -67,11 +67,12 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         CoordinatorConfigurationSource first = builder.Sources.OfType<CoordinatorConfigurationSource>()
             .FirstOrDefault(source => path.Equals(source.CachePath, comparison)) ?? this;
         string separate = SettingsCacheFile.SeparatePath(path, prefix, options.ClientSection);
+        CacheFileCipher cipher = new($"{path}.key", () => own?.SecretKeys() ?? []);
         if (first.Origin == Origin)
-            return new SettingsCacheFile(path, prefix, formerPath: separate);
+            return new SettingsCacheFile(path, prefix, formerPath: separate, cipher);
 
         // With the same prefix, the shared file could be a copy from the other source's cluster.
-        return new SettingsCacheFile(separate, prefix, formerPath: first.Origin.Prefix == prefix ? null : path);
+        return new SettingsCacheFile(separate, prefix, formerPath: first.Origin.Prefix == prefix ? null : path, cipher);
     }
 
     /// <summary>Reads the client's options from the earlier sources.</summary>

@@ -35,6 +35,9 @@ internal sealed record InApplicationClusterAccessor(
     /// </summary>
     public bool IsResettable { get; init; }
 
+    /// <summary>Returns the configured encryption keys, which are known after <see cref="Check"/>.</summary>
+    public Func<IReadOnlyList<ReadOnlyMemory<byte>>> SecretKeys { get; init; } = () => [];
+
     /// <summary>Whether the stored state can include an uncommitted change, and must therefore be read again.</summary>
     public bool HasSeveralPeers { get; init; }
 

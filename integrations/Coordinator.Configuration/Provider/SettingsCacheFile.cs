@@ -4,22 +4,26 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
+using SecretKey = Coordinator.Contracts.SecretKey;
 
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
 /// The file that caches the latest settings locally, so that the application can start without the cluster. The file is
 /// never left partially written. The whole file is rejected if it was modified or was written for a different key
-/// prefix.
+/// prefix. Secrets, passwords and rollouts are encrypted.
 /// </summary>
 /// <param name="path">The full path of the file.</param>
 /// <param name="formerPath">
 /// A file to read if the first one is unusable, or null. The copy can be there if the order of the sources has changed,
 /// or if an earlier version let several sources write one file.
 /// </param>
-internal sealed class SettingsCacheFile(string path, string prefix, string? formerPath)
+internal sealed class SettingsCacheFile(string path, string prefix, string? formerPath, CacheFileCipher cipher)
 {
     private const string Format = "coordinator-settings-1";
+
+    /// <summary>A file with encrypted values, which an earlier version must not mistake for settings.</summary>
+    private const string EncryptedFormat = "coordinator-settings-2";
 
     /// <summary>The file that the settings were last read from or written to.</summary>
     public string Location
@@ -42,10 +46,25 @@ internal sealed class SettingsCacheFile(string path, string prefix, string? form
     /// <exception cref="IOException">The file cannot be written.</exception>
     public void Write(string clusterId, long revision, IEnumerable<ConfigEntry> entries, IReadOnlyList<ConfigEntry> rollouts)
     {
-        entries = [.. entries];
-        Content content = new(Format, prefix, revision, "", [.. entries.Select(ToItem)]);
-        Item[]? rolledOut = rollouts.Count == 0 ? null : [.. rollouts.Select(ToItem)];
-        content = content with
+        try
+        {
+            Content content = CreateContent(clusterId, revision, [.. entries], rollouts);
+            WriteAtomically(path, stream => JsonSerializer.Serialize(stream, content), overwrite: true);
+            Location = path;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new IOException($"{path}: {e.Message}", e);
+        }
+    }
+
+    private Content CreateContent(string clusterId, long revision, ConfigEntry[] entries, IReadOnlyList<ConfigEntry> rollouts)
+    {
+        SecretKey? key = rollouts.Count > 0 || entries.Any(cipher.MustEncrypt) ? cipher.GetKey() : null;
+        Item[] items = [.. entries.Select(entry => ToItem(entry, cipher.MustEncrypt(entry) ? key : null))];
+        Content content = new(key is null ? Format : EncryptedFormat, prefix, revision, "", items);
+        Item[]? rolledOut = rollouts.Count == 0 ? null : [.. rollouts.Select(rollout => ToItem(rollout, key))];
+        return content with
         {
             Sha256 = Hash(content),
             Cluster = clusterId,
@@ -54,6 +73,11 @@ internal sealed class SettingsCacheFile(string path, string prefix, string? form
             Releases = rolledOut,
             ReleasesSha256 = rolledOut is null ? null : Hash(rolledOut),
         };
+    }
+
+    /// <summary>Writes a file that only its owner can read, and that is never partially written.</summary>
+    public static void WriteAtomically(string path, Action<Stream> write, bool overwrite)
+    {
         // Create the temporary file in the same folder, because a move is atomic only within one file system.
         string next = $"{path}.{Guid.NewGuid():N}.tmp";
         try
@@ -61,18 +85,16 @@ internal sealed class SettingsCacheFile(string path, string prefix, string? form
             Directory.CreateDirectory(Path.GetDirectoryName(path)!);
             using (FileStream stream = new(next, Options()))
             {
-                JsonSerializer.Serialize(stream, content);
+                write(stream);
                 // Flush before the move, so that a power failure cannot leave an empty file under the final name.
                 stream.Flush(flushToDisk: true);
             }
-            File.Move(next, path, overwrite: true);
-            Location = path;
+            File.Move(next, path, overwrite);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        finally
         {
             if (File.Exists(next))
                 File.Delete(next);
-            throw new IOException($"{path}: {e.Message}", e);
         }
     }
 
@@ -83,14 +105,14 @@ internal sealed class SettingsCacheFile(string path, string prefix, string? form
     {
         try
         {
-            return Read(path, prefix);
+            return Read(path, prefix, cipher);
         }
         catch (Exception e) when (e is IOException or InvalidDataException && File.Exists(formerPath))
         {
             (ConfigSnapshot, IReadOnlyList<ConfigEntry>) former;
             try
             {
-                former = Read(formerPath, prefix);
+                former = Read(formerPath, prefix, cipher);
             }
             catch (Exception second) when (second is IOException or InvalidDataException)
             {
@@ -101,13 +123,15 @@ internal sealed class SettingsCacheFile(string path, string prefix, string? form
         }
     }
 
-    private static (ConfigSnapshot Settings, IReadOnlyList<ConfigEntry> Releases) Read(string path, string prefix)
+    private static (ConfigSnapshot Settings, IReadOnlyList<ConfigEntry> Releases) Read(string path, string prefix, CacheFileCipher cipher)
     {
         Content? content;
+        IReadOnlyList<SecretKey>? keys;
         try
         {
             using FileStream input = new(path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete);
             content = JsonSerializer.Deserialize<Content>(input);
+            keys = content?.Format == EncryptedFormat ? cipher.ReadKeys() : null;
         }
         catch (UnauthorizedAccessException e)
         {
@@ -117,7 +141,7 @@ internal sealed class SettingsCacheFile(string path, string prefix, string? form
         {
             throw new InvalidDataException($"{path} is corrupt or is not a settings copy: {SecretRedactor.DescribeJsonError(e)}", e);
         }
-        if (content?.Format != Format)
+        if (content is not { Format: Format or EncryptedFormat })
             throw new InvalidDataException($"{path} is not a settings copy in a format that this version supports.");
         if (content.Prefix != prefix)
             throw new InvalidDataException($"{path} is a copy of the settings under \"{content.Prefix}\", but the prefix is \"{prefix}\".");
@@ -141,7 +165,7 @@ internal sealed class SettingsCacheFile(string path, string prefix, string? form
             IsSecret = content.Secret?.ElementAtOrDefault(i) ?? false,
             ModifyRevision = item.Revision,
             ContentType = item.ContentType,
-            Value = item.Value,
+            Value = ValueOf(item),
         });
         return (
             new ConfigSnapshot(content.Revision, [.. entries]) { ClusterId = content.Cluster ?? "" },
@@ -150,11 +174,22 @@ internal sealed class SettingsCacheFile(string path, string prefix, string? form
                 Key = item.Key,
                 ModifyRevision = item.Revision,
                 ContentType = item.ContentType,
-                Value = item.Value,
+                Value = ValueOf(item),
             })]);
+
+        ReadOnlyMemory<byte> ValueOf(Item item)
+        {
+            if (keys is null || !SecretKey.IsEncrypted(item.Value.Span))
+                return item.Value;
+
+            return keys.FirstOrDefault(key => key.Id == SecretKey.IdOf(item.Value.Span))?.Decrypt(item.Key, item.Value.Span)
+                ?? throw new InvalidDataException(
+                    $"{path} cannot be decrypted. Restore the key that encrypted it, from Coordinator:Secrets:KeyFile or the .key file next to the copy.");
+        }
     }
 
-    private static Item ToItem(ConfigEntry entry) => new(entry.Key, entry.ModifyRevision, entry.ContentType, entry.Value);
+    private static Item ToItem(ConfigEntry entry, SecretKey? key) => new(
+        entry.Key, entry.ModifyRevision, entry.ContentType, key is null ? entry.Value : key.Encrypt(entry.Key, 0, entry.ModifyRevision, entry.Value.Span));
 
     // The text is streamed, because it is larger than all settings together.
     private static string Hash<T>(T content)

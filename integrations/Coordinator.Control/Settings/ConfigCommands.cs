@@ -35,7 +35,7 @@ internal static class ConfigCommands
     public static Command Build() => new("config", "Reads, changes, watches, compares, rolls back, imports, exports and rolls out settings.")
     {
         Get(), Put(), Remove(), List(), ConfigHistoryCommands.Watch(), ChangeListCommand.Build(), ConfigHistoryCommands.Diff(),
-        ConfigHistoryCommands.RollBack(), EraseHistoryCommand.Build(), SecretMask.Option,
+        ConfigHistoryCommands.RollBack(), EraseHistoryCommand.Build(), EncryptSecretsCommand.Build(), SecretMask.Option,
         RetentionCommand.Build(), ImportExportCommands.Import(), ImportExportCommands.Export(),
         RolloutCommands.RollOut(), RolloutCommands.Publish(), RolloutCommands.Drop(), RolloutCommands.List(), RolloutCommands.Instances(),
         GlobalOptions.KeyFile,

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 using System.Text.Unicode;
 using Coordinator.Client;
 using Coordinator.Client.Settings;
-using Coordinator.Server.Access;
+using SecretKey = Coordinator.Contracts.SecretKey;
 
 namespace Coordinator.Control;
 

@@ -7,7 +7,7 @@ namespace Coordinator.Control;
 /// <summary>The "config erase-history" command, which removes the old values of one key.</summary>
 internal static class EraseHistoryCommand
 {
-    private static readonly TimeSpan PurgeTimeout = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan PurgeTimeout = TimeSpan.FromMinutes(1);
 
     public static Command Build()
     {

@@ -147,6 +147,14 @@ public sealed class OptionsReaderTests
         Assert.DoesNotContain("secret", rejection.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void Only_a_server_with_a_private_database_generates_a_key()
+    {
+        IConfiguration external = new ConfigurationBuilder().AddInMemoryCollection([new("ConnectionStrings:Coordinator", "Host=db")]).Build();
+
+        Assert.Equal((true, false), (Read().AllowsGeneratedKey, OptionsReader.Read(external).AllowsGeneratedKey));
+    }
+
     private static CoordinatorOptions Read(params (string Name, string Value)[] settings) => OptionsReader.Read(
         new ConfigurationBuilder()
             .AddInMemoryCollection(settings.Select(s => KeyValuePair.Create($"Coordinator:{s.Name}", (string?)s.Value)))

@@ -99,6 +99,7 @@ internal sealed class ConfigArchive
     {
         (RetentionUs, MaxBytes, Oldest) = (saved.RetentionUs, saved.MaxBytes, saved.Oldest);
         AddSecretPrefixes(saved.Secrets.All, saved.Secrets.KeyId);
+        Secrets.AddGeneratedKeys(saved.Secrets.GeneratedKeys);
         Restores.AddRange(saved.Restores);
         foreach (ArchivedConfigVersion version in saved.Versions.Copy())
             Versions.Add(version);

@@ -12,7 +12,7 @@ internal static class StoredSecretInspector
     {
         ConfigStore store = state.Config;
         response.FeatureLevel = state.FeatureLevel;
-        response.SecretPrefixes = new PrefixList { KeyId = store.Archive.Secrets.KeyId };
+        response.SecretPrefixes = new PrefixList { KeyId = store.Archive.Secrets.KeyId, GeneratedKeys = { store.Archive.Secrets.GeneratedKeys } };
         if (inspect.Prefixes.Count > 0)
             FindPlaintext(store, inspect, response);
         if (inspect.History && FindOldestReplacementUs(store) is { } replacedUs)
@@ -32,7 +32,7 @@ internal static class StoredSecretInspector
                 if (EndOfUnrelatedRange(inspect.Prefixes, key) is { } next)
                     records = store.Records.From(next);
             }
-            else if (!records.Current.ValueSpan.StartsWith(SecretPrefixSet.CiphertextMark)
+            else if (!records.Current.ValueSpan.StartsWith(SecretKey.Mark)
                 && (isCovered ? ++response.Count <= MaxNames : response.Entries.Count < Limits.PageItemsMax))
             {
                 response.Entries.Add(new ConfigEntry { Key = key });

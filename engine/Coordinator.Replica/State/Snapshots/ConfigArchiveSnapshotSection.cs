@@ -1,3 +1,6 @@
+using Coordinator.Contracts;
+using Google.Protobuf;
+
 namespace Coordinator.Replica.State;
 
 /// <summary>
@@ -25,6 +28,11 @@ internal static class ConfigArchiveSnapshotSection
         }
         if (state.FeatureLevel >= FeatureLevels.StoragePurges)
             writer.Int64(state.ErasedIndex);
+        if (state.FeatureLevel < FeatureLevels.GeneratedKeys)
+            return;
+        writer.Int32(archive.Secrets.GeneratedKeys.Count);
+        foreach (ByteString key in archive.Secrets.GeneratedKeys)
+            writer.Bytes(key.Span);
     }
 
     public static void ReadLimits(CoordinationState state, SnapshotReader reader)
@@ -46,6 +54,10 @@ internal static class ConfigArchiveSnapshotSection
         }
         if (state.FeatureLevel >= FeatureLevels.StoragePurges)
             state.ErasedIndex = reader.Int64("the index of the last erasure", 0, state.AppliedIndex);
+        if (state.FeatureLevel < FeatureLevels.GeneratedKeys)
+            return;
+        for (int left = reader.Count("the number of generated keys", int.MaxValue); left > 0; left--)
+            archive.Secrets.AddGeneratedKeys([ByteString.CopyFrom(reader.Bytes("a generated key", SecretKey.MinBytes))]);
     }
 
     public static void Write(ArchivedConfigVersion version, int level, SnapshotWriter writer)

@@ -1,4 +1,5 @@
 using Coordinator.Client.Settings;
+using Coordinator.Contracts;
 
 namespace Coordinator.Server.Access;
 

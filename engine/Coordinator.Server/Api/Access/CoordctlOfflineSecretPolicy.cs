@@ -12,6 +12,10 @@ namespace Coordinator.Server.Access;
 /// <param name="CopiesCiphertext">Whether the command only lists or restores values, which needs no key.</param>
 internal sealed record CoordctlOfflineSecretPolicy(IReadOnlyList<ReadOnlyMemory<byte>> Keys, bool CopiesCiphertext)
 {
+    public const string NewKeyAdvice =
+        $"Pass the application's keys with --key-file. If it has none, create one with \"{SecretKeyFileReader.CreateCommand}\", "
+        + "and also set Coordinator:Secrets:KeyFile to that file.";
+
     private const string Advice = "Pass the application's encryption keys with --key-file, or start an instance.";
 
     /// <summary>Whether the command parses the records of rollouts, even if it copies other ciphertext.</summary>
@@ -42,7 +46,8 @@ internal sealed record CoordctlOfflineSecretPolicy(IReadOnlyList<ReadOnlyMemory<
         {
             if (!SecretKey.IsEncrypted(records.Current.ValueSpan))
                 continue;
-            encrypted.Add(records.Key);
+            if (!SecretKey.IsEncryptedPassword(records.Current.ValueSpan))
+                encrypted.Add(records.Key);
             keyIds.Add(SecretKey.IdOf(records.Current.ValueSpan));
         }
         // A repair might remove a secret and then write it again, so recently deleted secrets count too.
@@ -51,16 +56,20 @@ internal sealed record CoordctlOfflineSecretPolicy(IReadOnlyList<ReadOnlyMemory<
         {
             if (change is not { After: null, Before: { } deleted } || !SecretKey.IsEncrypted(deleted.ValueSpan) || state.Config.Find(change.Key) is not null)
                 continue;
-            encrypted.Add(change.Key);
+            if (!SecretKey.IsEncryptedPassword(deleted.ValueSpan))
+                encrypted.Add(change.Key);
             if (!hasCurrentSecrets)
                 keyIds.Add(SecretKey.IdOf(deleted.ValueSpan));
         }
         if (state.Config.Archive.Secrets.KeyId != 0)
             keyIds.Add(state.Config.Archive.Secrets.KeyId);
+        IReadOnlyList<uint> generated = SecretKey.IdsOf([.. state.Config.Archive.Secrets.GeneratedKeys.Select(key => key.Memory)]);
+        keyIds.ExceptWith(generated);
         // A value that is encrypted with an unknown key would prevent the application from starting.
-        if (Keys.Count > 0 && keyIds.Count > 0 && !keyIds.Overlaps(SecretKey.IdsOf(Keys)))
+        if (Keys.Count > 0 && keyIds.Count + generated.Count > 0 && !keyIds.Overlaps(SecretKey.IdsOf(Keys)))
             throw new ArgumentException("No key in --key-file is used in this database. Pass the application's key file.");
         HttpInterfaceOptions options = new() { SecretKeys = Keys, Offline = this with { IsKeyInUse = keyIds.Count > 0 } };
+        options.Secrets.AllowsGeneratedKey = generated.Count > 0 && keyIds.Count == 0;
         options.SecretPrefixes = state.Config.Archive.Secrets.All is [_, ..] recorded
             ? recorded
             : [.. options.SecretPrefixes, .. InferPrefixes(state, encrypted)];

@@ -20,6 +20,12 @@ internal sealed class EffectiveSecretOptions
 
     public IReadOnlyList<string>? CheckedPrefixesInCode { get; set; }
 
+    /// <summary>Whether the host accepts secrets without a configured key, by storing a key with its data.</summary>
+    public bool AllowsGeneratedKey { get; set; }
+
+    /// <summary>Whether no key is configured, not even an unusable one, and a generated key replaces it.</summary>
+    public bool UsesGeneratedKey => AllowsGeneratedKey && Keys.Count == 0 && Unusable is null;
+
     /// <summary>The options from the configuration, or null if they add nothing to those from code.</summary>
     public ConfiguredSecretOptions? Configured { get; private set; }
 
@@ -37,9 +43,14 @@ internal sealed class EffectiveSecretOptions
     public IReadOnlyList<string> CheckedPrefixes => CheckedPrefixesInCode ?? Configured?.CheckedPrefixes ?? [];
 
     /// <summary>The steps that encrypt secrets that are stored as plaintext.</summary>
-    public string Remedy => Keys.Count > 0
-        ? "Write each secret again to encrypt it."
-        : $"{(Configured?.Problem is null ? "Set" : "Correct the unusable")} Coordinator:Secrets:KeyFile, restart, and write each secret again.";
+    public string Remedy => Keys.Count > 0 || UsesGeneratedKey
+        ? "Confirm any upgrade, and run coordctl config encrypt-secrets."
+        : $"{KeyAdviceFor(Unusable)} Then run coordctl config encrypt-secrets.";
+
+    /// <summary>Returns the steps that give a process without a key one.</summary>
+    public static string KeyAdviceFor(ConfiguredSecretOptions? unusable) => unusable is null
+        ? $"Create a key with \"{SecretKeyFileReader.CreateCommand}\", set Coordinator:Secrets:KeyFile to that file everywhere, and restart."
+        : "Correct the unusable Coordinator:Secrets:KeyFile, and restart.";
 
     /// <summary>Reads the options that code has not set. Call this method after the code has run.</summary>
     public void Bind(IConfiguration? configuration)

@@ -25,7 +25,9 @@ internal static class EncryptedValueComparer
             Command decided = new(command) { ValidationBasis = new() };
             foreach (Compare compare in decided.Transaction.Compares.Where(secrets.MightCompareCiphertext))
             {
-                QueryAnswer read = secrets.Reveal(await GetAsync(compare.Key));
+                QueryAnswer stored = await GetAsync(compare.Key);
+                await secrets.LoadKeysAsync(group, stored, abandoned);
+                QueryAnswer read = secrets.Reveal(stored);
                 QueryAnswer root = ResourceName.Problem(compare.Key + SettingPath.RootKey) is null ? await GetAsync(compare.Key + SettingPath.RootKey) : new();
                 if (Array.Find([read, root], one => one.Error is not (ErrorCode.Ok or ErrorCode.KeyNotFound)) is { } failed)
                     return new CommandAnswer { Result = new CommandResult { Error = failed.Error }, Message = failed.Message };

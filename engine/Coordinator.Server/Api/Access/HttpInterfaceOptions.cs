@@ -46,8 +46,8 @@ public sealed class HttpInterfaceOptions
     public IReadOnlyList<ReadOnlyMemory<byte>> SecretKeys { get => Secrets.KeysInCode ?? []; set => Secrets.KeysInCode = value; }
 
     /// <summary>
-    /// Gets or sets the prefixes of the configuration keys whose values are encrypted as secrets. The prefixes apply
-    /// only if <see cref="SecretKeys"/> contains an encryption key.
+    /// Gets or sets the prefixes of the configuration keys whose values are encrypted as secrets. A write under these
+    /// prefixes fails if there is no encryption key.
     /// </summary>
     /// <value>If you set none, the server uses <c>Coordinator:Secrets:Prefixes</c> or "secrets/".</value>
     public IReadOnlyList<string> SecretPrefixes

@@ -1,3 +1,5 @@
+using Coordinator.Contracts;
+
 namespace Coordinator.Server.Access;
 
 /// <summary>
@@ -6,6 +8,8 @@ namespace Coordinator.Server.Access;
 /// </summary>
 internal static class SecretKeyFileReader
 {
+    public const string CreateCommand = "openssl rand -base64 32 > secrets.key";
+
     /// <summary>Reads the keys.</summary>
     /// <exception cref="FormatException">The file contains no key or an invalid key.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>

@@ -4,6 +4,7 @@ using Coordinator.Contracts;
 using Coordinator.Contracts.Settings;
 using Coordinator.Grains;
 using Coordinator.Peers;
+using Coordinator.Replica.State;
 using Coordinator.Server.Rollouts;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
@@ -18,23 +19,33 @@ namespace Coordinator.Server.Access;
 /// <remarks>
 /// Once any silo has an encryption key, secret values never appear as plaintext in the log, databases, snapshots or
 /// links between silos. A server never returns ciphertext in place of a value. A key is secret if it defines a setting
-/// under a secret prefix.
+/// under a secret prefix. A detected password is encrypted too, but callers see it as an ordinary value.
 /// </remarks>
 /// <param name="keys">
-/// Returns this silo's encryption keys. The first key encrypts, and all keys can decrypt. If no silo has a key, values
-/// are stored as plaintext.
+/// Returns this silo's encryption keys. The first key encrypts, and all keys can decrypt. Without a key, the silo
+/// generates one if its options allow that, and otherwise rejects secrets.
 /// </param>
 /// <param name="prefixes">The prefixes of secret configuration keys.</param>
 /// <param name="others">Returns the ids of the encryption keys that other silos use.</param>
 internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloEncryptionKeyId>> others)
 {
+    private readonly GeneratedKeyCache _generated = new();
+
     /// <summary>Whether <see cref="ReadRecordedKeyAsync"/> must precede a write that can involve a secret.</summary>
     public bool NeedsRecordedKey => Options?.Unusable is { HasRecordedKeyId: false };
 
     /// <summary>Whether this or another process of the cluster has an encryption key.</summary>
-    private bool IsKeyInUse => Keys.Count > 0 || others().Count > 0 || Options?.MissingKeyId > 0;
+    private bool IsKeyInUse => HasKey || others().Count > 0 || Options?.MissingKeyId > 0;
+
+    /// <summary>Whether this silo has a configured key, or is allowed to generate one.</summary>
+    private bool HasKey => Keys.Count > 0 || Options?.UsesGeneratedKey == true;
+
+    /// <summary>Whether this silo can encrypt. A generated key never replaces another silo's configured key.</summary>
+    private bool CanEncrypt => Keys.Count > 0 || (HasKey && others().Count == 0);
 
     private IReadOnlyList<SecretKey> Keys => keys();
+
+    private string KeyAdvice => Offline is null ? EffectiveSecretOptions.KeyAdviceFor(Options?.Unusable) : CoordctlOfflineSecretPolicy.NewKeyAdvice;
 
     private EffectiveSecretOptions? Options { get; init; }
 
@@ -121,10 +132,13 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
     }
 
     /// <summary>Returns whether a comparison needs the <see cref="EncryptedValueComparer"/>.</summary>
-    public bool MightCompareCiphertext(Compare compare) => compare.TargetCase == Compare.TargetOneofCase.Value && IsOtherSpelling(compare.Key) && IsKeyInUse;
+    public bool MightCompareCiphertext(Compare compare) => compare.TargetCase == Compare.TargetOneofCase.Value
+        && (PasswordClassifier.MightAffect(compare) || (CanBeSecret(compare.Key) && !ValidationRules.IsRecord(compare.Key)));
+
+    private bool CanBeSecret(string key) => prefixes.Any(prefix => SettingPrefix.CanMatch(prefix, key));
 
     /// <summary>Returns whether a key can be secret although it does not literally begin with a prefix.</summary>
-    private bool IsOtherSpelling(string key) => prefixes.Any(prefix => SettingPrefix.CanMatch(prefix, key)) && !HasPrefix(key);
+    private bool IsOtherSpelling(string key) => CanBeSecret(key) && !HasPrefix(key);
 
     /// <summary>Returns a secret key whose value an applied command stored as plaintext, or null.</summary>
     public string? FindUnencrypted(Command proposed, CommandResult result) => proposed switch
@@ -142,65 +156,167 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
             return null;
         if (DefinesSecret(put.Key, put.Value.Span))
             return put.Key;
-        if (!ReleaseNames.IsRelease(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { State: RolloutState.Out } rollout)
+        if (!ReleaseNames.IsRelease(put.Key) || StoredRollout.Read(put.Key, put.Value.Span) is not { State: RolloutState.Checking or RolloutState.Out } rollout)
             return null;
 
         return rollout.Changes.FirstOrDefault(change => change.After is not null && DefinesSecret(change.Key, change.After.ToBytes()))?.Key;
     }
 
-    public bool IsSecret(string key) => Keys.Count > 0 && CountsAsSecret(key);
+    public bool IsSecret(string key) => HasKey && CountsAsSecret(key);
 
     /// <summary>Returns whether a value that has been decrypted for a reader is secret.</summary>
-    public bool IsSecret(string key, ReadOnlySpan<byte> value) => IsSecret(key) || (Keys.Count > 0 && DefinesSecret(key, value));
+    public bool IsSecret(string key, ReadOnlySpan<byte> value) => IsSecret(key) || (HasKey && DefinesSecret(key, value));
 
     /// <summary>
     /// Returns whether the configuration entry is secret. If this silo has no encryption key, an entry is secret if
-    /// another silo has encrypted it.
+    /// another silo has encrypted it. A password counts only if this silo cannot decrypt it.
     /// </summary>
-    public bool IsSecret(ConfigEntry entry) => IsSecret(entry.Key) || (IsEncrypted(entry) && (Keys.Count == 0 || IsOtherSpelling(entry.Key)));
-
-    /// <summary>
-    /// Returns the command with its secret values encrypted. The original is not modified, because it may be sent
-    /// again.
-    /// </summary>
-    public Command Protect(Command command)
+    public bool IsSecret(ConfigEntry entry)
     {
-        if (Keys.Count == 0 || command.OperationCase is not (Command.OperationOneofCase.PutConfig or Command.OperationOneofCase.Transaction)
-            || !PutsOf(command).Any(MustEncrypt))
-        {
-            return command;
-        }
+        if (IsSecret(entry.Key))
+            return true;
 
-        Command protectedOne = command.Clone();
-        foreach (PutConfig put in PutsOf(protectedOne).Where(MustEncrypt))
-        {
-            put.Value = UnsafeByteOperations.UnsafeWrap(
-                Keys[0].Encrypt(put.Key, command.SessionId, command.RequestId, put.Value.Span));
-        }
-        return protectedOne;
+        return SecretKey.IsEncryptedPassword(entry.Value.Span) ? LacksKey(entry) : IsEncrypted(entry) && (!HasKey || IsOtherSpelling(entry.Key));
     }
 
     /// <summary>
-    /// Validates a command that involves secret values. Encrypted values cannot be compared, because each write
-    /// produces different ciphertext.
+    /// Returns the command with its secrets and passwords encrypted. The original is not modified, because it may be
+    /// sent again.
     /// </summary>
+    /// <exception cref="Client.CoordinatorException">A value cannot be encrypted now.</exception>
+    public async ValueTask<Command> ProtectAsync(GroupGateway group, Command command, CancellationToken abandoned)
+    {
+        bool isWrite = command.OperationCase is Command.OperationOneofCase.PutConfig or Command.OperationOneofCase.Transaction;
+        if (!isWrite || !(IsKeyInUse || Offline is { IsKeyInUse: true } || NeedsRecordedKey))
+            return command;
+
+        PutConfig[] passwords = [.. PutsOf(command).Where(IsPassword)];
+        bool needsGeneratedKey = Keys.Count == 0 && CanEncrypt && (passwords.Length > 0 || PutsOf(command).Any(MustEncrypt));
+        if (passwords.Length == 0 && !needsGeneratedKey)
+            return Encrypt(command, Keys is [var first, ..] ? first : null, []);
+
+        // The result is not cached, because a restore can lower the level.
+        QueryAnswer state = await _generated.InspectAsync(group, isSerializable: false, abandoned);
+        if (state.Error != ErrorCode.Ok)
+            throw Client.CoordinatorExceptionFactory.Of(state.Error, state.Message);
+
+        Options?.Unusable?.SetRecordedKeyId(state.SecretPrefixes?.KeyId ?? 0);
+        return state.FeatureLevel >= FeatureLevels.EncryptedPasswords ? EncryptAll(command, passwords, state) : EncryptForPreviousRelease(command);
+    }
+
+    private Command EncryptAll(Command command, PutConfig[] passwords, QueryAnswer state)
+    {
+        if (!CanEncrypt)
+        {
+            ThrowIfRejected(Offline?.CheckWithoutKey(passwords) ?? passwords.Select(CheckKeyElsewhere).FirstOrDefault());
+            return command;
+        }
+
+        ThrowIfRejected(CheckSizes(passwords, SecretKey.PasswordOverhead));
+        if (Keys is [var configured, ..])
+            return Encrypt(command, configured, passwords);
+
+        ByteString generated = _generated.Choose(state);
+        Command encrypted = Encrypt(command, new SecretKey(generated.Span), passwords);
+        (encrypted.SecretPrefixes ??= new()).GeneratedKeys.Add(generated);
+        return encrypted;
+    }
+
+    /// <summary>The previous release can read neither an encrypted password nor a generated key.</summary>
+    private Command EncryptForPreviousRelease(Command command)
+    {
+        if (Keys is [var configured, ..])
+            return Encrypt(command, configured, []);
+
+        if (CanEncrypt)
+            ThrowIfRejected(CheckForMark(command));
+        return command;
+    }
+
+    /// <summary>Returns a copy in which the secrets and the given puts are encrypted, unless there are none.</summary>
+    private Command Encrypt(Command command, SecretKey? key, PutConfig[] passwords)
+    {
+        if (key is null || (passwords.Length == 0 && !PutsOf(command).Any(MustEncrypt)))
+            return command;
+
+        Command encrypted = command.Clone();
+        foreach (PutConfig put in PutsOf(encrypted))
+        {
+            if (MustEncrypt(put))
+                put.Value = UnsafeByteOperations.UnsafeWrap(key.Encrypt(put.Key, command.SessionId, command.RequestId, put.Value.Span));
+            else if (passwords.Contains(put))
+                put.Value = UnsafeByteOperations.UnsafeWrap(key.EncryptPassword(put.Key, command.SessionId, command.RequestId, put.Value.Span));
+        }
+        return encrypted;
+    }
+
+    private static void ThrowIfRejected((ErrorCode Code, string Message)? rejection)
+    {
+        if (rejection is var (code, message))
+            throw Client.CoordinatorExceptionFactory.Of(code, message);
+    }
+
+    /// <summary>Validates a command that involves secret values.</summary>
     public (ErrorCode Code, string Message)? Check(Command command)
     {
+        // The EncryptedValueComparer cannot guard against a concurrent change of a record.
         if (command.Transaction?.Compares.FirstOrDefault(
-            compare => compare.TargetCase == Compare.TargetOneofCase.Value && IsSecret(compare.Key)) is { } compared)
+            compare => compare.TargetCase == Compare.TargetOneofCase.Value && ValidationRules.IsRecord(compare.Key) && IsSecret(compare.Key)) is { } compared)
         {
             return (ErrorCode.InvalidRequest, $"The value of {compared.Key} is secret and cannot be compared. Compare its version instead.");
         }
         if (Keys.Count == 0 && Offline is { } offline && (offline.IsKeyInUse || offline.CopiesCiphertext))
             return offline.CheckWithoutKey(PutsOf(command).Where(one => MustEncrypt(one) || RecordMightHaveSecrets(one)));
-        if (Keys.Count == 0 && PutsOf(command).FirstOrDefault(MustEncrypt) is { } bare)
-            return CheckWithoutKey(bare);
-        if (PutsOf(command).FirstOrDefault(put => MustEncrypt(put) && put.Value.Length > Limits.ValueBytesMax - SecretKey.Overhead) is { } put)
+        if (command.OperationCase is not (Command.OperationOneofCase.PutConfig or Command.OperationOneofCase.Transaction))
+            return null;
+
+        IEnumerable<PutConfig> secrets = PutsOf(command).Where(MustEncrypt);
+        if (!secrets.Any() || CanEncrypt)
+            return CheckSizes(secrets, SecretKey.Overhead) ?? (HasKey ? null : CheckForPlaintext(command));
+
+        return CheckKeyElsewhere(secrets.First()) ?? CheckForPlaintext(command) ?? CheckForMark(command);
+    }
+
+    /// <summary>Marks and reveals the values that <c>encrypt-secrets</c> must replace, and omits all others.</summary>
+    public QueryAnswer MarkUnencrypted(QueryAnswer response)
+    {
+        if (!CanEncrypt)
         {
-            return (ErrorCode.ValueTooLarge,
-                $"The value is {put.Value.Length} bytes long, but the maximum for a secret value is {Limits.ValueBytesMax - SecretKey.Overhead} bytes.");
+            string message = $"Nothing can be encrypted without an encryption key. {KeyAdvice}";
+            return new QueryAnswer { Position = response.Position, Error = ErrorCode.InvalidRequest, Message = message };
         }
-        return null;
+
+        QueryAnswer marked = response.Clone();
+        foreach (ConfigEntry entry in EntriesOf(marked).OfType<ConfigEntry>())
+        {
+            entry.NeedsEncryption = IsEncrypted(entry)
+                ? Keys.Count > 0 && _generated.Find(SecretKey.IdOf(entry.Value.Span)) is not null
+                : entry.Version > 0 && (DefinesSecret(entry.Key, entry.Value.Span) || PasswordClassifier.HasPassword(entry.Key, entry.Value.Span));
+            if (!entry.NeedsEncryption || !TryReveal(entry))
+                (entry.NeedsEncryption, entry.Value) = (false, ByteString.Empty);
+        }
+        return marked;
+    }
+
+    /// <summary>Reads the generated keys that <c>Reveal</c> needs for a response.</summary>
+    public ValueTask LoadKeysAsync(GroupGateway group, QueryAnswer response, CancellationToken abandoned) =>
+        response is { Entries.Count: 0, ConfigChanges.Count: 0 } ? default : LoadKeysAsync(group, EntriesOf(response), abandoned);
+
+    /// <inheritdoc cref="LoadKeysAsync(GroupGateway, QueryAnswer, CancellationToken)"/>
+    public ValueTask LoadKeysAsync(GroupGateway group, CommandAnswer response, CancellationToken abandoned) =>
+        response.Result is { Operations.Count: > 0 } result ? LoadKeysAsync(group, result.Operations.Select(one => one.Entry), abandoned) : default;
+
+    /// <inheritdoc cref="LoadKeysAsync(GroupGateway, QueryAnswer, CancellationToken)"/>
+    public ValueTask LoadKeysAsync(GroupGateway group, WatchPage page, CancellationToken abandoned) =>
+        page.Events.Count == 0 ? default : LoadKeysAsync(group, page.Events.SelectMany(one => new[] { one.Entry, one.Previous }), abandoned);
+
+    private async ValueTask LoadKeysAsync(GroupGateway group, IEnumerable<ConfigEntry?> entries, CancellationToken abandoned)
+    {
+        // A local read works without a quorum, but the local replica might be behind the one that has responded.
+        if (entries.Any(LacksKey))
+            await _generated.InspectAsync(group, isSerializable: true, abandoned);
+        if (entries.Any(LacksKey) && group.IsReady)
+            await _generated.InspectAsync(group, isSerializable: false, abandoned);
     }
 
     public CommandAnswer Reveal(CommandAnswer response)
@@ -295,18 +411,51 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         HasPrefix(key) || (ReleaseNames.IsRelease(key) && IsKeyInUse);
 
     /// <summary>
-    /// Validates a write of a secret value on a silo that has no encryption key. If another silo has a key, the result
-    /// is <c>StorageUnavailable</c>, which makes the .NET client try another silo.
+    /// Rejects a write on a silo that lacks the cluster's encryption key. If another silo has a key, the result is
+    /// <c>StorageUnavailable</c>, which makes the .NET client try another silo.
     /// </summary>
-    private (ErrorCode Code, string Message)? CheckWithoutKey(PutConfig put) => others() is [var other, ..]
-        ? (ErrorCode.StorageUnavailable,
-            $"This server has no encryption key and would store the secret value of {put.Key} as plaintext. "
-            + $"Configure it with the key file of server {other.Silo}.")
-        : Options?.MissingKeyId > 0
+    private (ErrorCode Code, string Message)? CheckKeyElsewhere(PutConfig put)
+    {
+        if (others() is [var other, ..])
+        {
+            return (ErrorCode.StorageUnavailable,
+                $"This server has no encryption key and would store the secret value of {put.Key} as plaintext. "
+                + $"Configure it with the key file of server {other.Silo}.");
+        }
+
+        return Options?.MissingKeyId > 0
             ? (ErrorCode.InvalidRequest, $"{put.Key} was not written, because the cluster encrypts secrets and Coordinator:Secrets:KeyFile cannot be used.")
-        : SecretKey.IsEncrypted(put.Value.Span)
-            ? (ErrorCode.InvalidRequest, $"The value of {put.Key} cannot be stored because it begins with the bytes that mark an encrypted value.")
             : null;
+    }
+
+    private (ErrorCode Code, string Message)? CheckForPlaintext(Command command) =>
+        PutsOf(command).Select(FindUnencrypted).FirstOrDefault(key => key is not null) is { } secret
+            ? (ErrorCode.InvalidRequest, $"{secret} was not written, because it is secret and there is no encryption key. {KeyAdvice}")
+            : null;
+
+    private static (ErrorCode Code, string Message)? CheckForMark(Command command) =>
+        PutsOf(command).FirstOrDefault(put => SecretKey.IsEncrypted(put.Value.Span)) is { } marked
+            ? (ErrorCode.InvalidRequest, $"The value of {marked.Key} cannot be stored because it begins with the bytes that mark an encrypted value.")
+            : null;
+
+    private static (ErrorCode Code, string Message)? CheckSizes(IEnumerable<PutConfig> puts, int overhead) =>
+        puts.FirstOrDefault(put => put.Value.Length > Limits.ValueBytesMax - overhead) is { } large
+            ? (ErrorCode.ValueTooLarge,
+                $"The value is {large.Value.Length} bytes long, but the maximum for a secret value is {Limits.ValueBytesMax - overhead} bytes.")
+            : null;
+
+    private bool IsPassword(PutConfig put) => PasswordClassifier.HasPassword(put.Key, put.Value.Span) && !MustEncrypt(put);
+
+    private static IEnumerable<ConfigEntry?> EntriesOf(QueryAnswer response) =>
+        response.Entries.Concat(response.ConfigChanges.SelectMany(change => new[] { change.Entry, change.Previous }));
+
+    private SecretKey? KeyOf(ConfigEntry encrypted)
+    {
+        uint id = SecretKey.IdOf(encrypted.Value.Span);
+        return Keys.FirstOrDefault(key => key.Id == id) ?? _generated.Find(id);
+    }
+
+    private bool LacksKey(ConfigEntry? entry) => IsEncrypted(entry) && KeyOf(entry!) is null;
 
     // A rollout's record can contain secret values, even if no encryption key is configured.
     private bool IsMarked(ConfigEntry? entry) =>
@@ -337,10 +486,11 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
         entry?.Secret = IsMarked(entry);
         if (!IsEncrypted(entry))
             return true;
-        uint id = SecretKey.IdOf(entry!.Value.Span);
-        if (Keys.FirstOrDefault(key => key.Id == id)?.Decrypt(entry.Key, entry.Value.Span) is not { } value)
+        if (KeyOf(entry!)?.Decrypt(entry!.Key, entry.Value.Span) is not { } value)
             return false;
+        bool isPassword = SecretKey.IsEncryptedPassword(entry.Value.Span);
         entry.Value = UnsafeByteOperations.UnsafeWrap(value);
+        entry.Secret = !isPassword || IsMarked(entry);
         return true;
     }
 

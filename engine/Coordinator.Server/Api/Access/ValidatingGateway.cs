@@ -44,7 +44,7 @@ internal sealed class ValidatingGateway(
 
     public ClusterStatusReader Status => field ??= new(gateways, options.Secrets);
 
-    private string Remedy => options.Offline is { Keys.Count: 0 } ? "To encrypt a secret, write it again with --key-file." : options.Secrets.Remedy;
+    private string Remedy => options.Offline is { Keys.Count: 0 } ? "Run coordctl config encrypt-secrets with --key-file." : options.Secrets.Remedy;
 
     /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
     public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
@@ -143,13 +143,14 @@ internal sealed class ValidatingGateway(
         Command corrected = RolloutRecordSanitizer.AreIn(command) ? await new RolloutRecordSanitizer(this, caller, abandoned).CorrectAsync(command) : command;
         await EraseFromRolloutRecordsAsync(group, command, caller, abandoned);
 
-        Command encrypted = _secrets.Protect(corrected);
+        Command encrypted = await _secrets.ProtectAsync(group, corrected, abandoned);
         CommandAnswer response = await CompareAndProposeAsync(group, command, encrypted, caller, abandoned);
         RecordRejections(command, caller, response.Result);
 
         if (response.Result.Error == ErrorCode.Ok && FeatureFlagWriteAdvisor.AppliesTo(command))
             response = await FeatureFlagWriteAdvisor.AdviseAsync(this, command, response, options.Offline is not null, abandoned);
 
+        await _secrets.LoadKeysAsync(group, response, abandoned);
         return await DescribeResultAsync(group, command, encrypted, caller, response, abandoned);
     }
 
@@ -260,6 +261,8 @@ internal sealed class ValidatingGateway(
     private async Task<QueryAnswer> QueryInGroupAsync(GroupGateway group, Query query, Caller caller, bool showsSecrets, CancellationToken abandoned)
     {
         QueryAnswer response = await group.QueryAsync(query, abandoned);
+        response.SecretPrefixes?.GeneratedKeys.Clear();
+        await _secrets.LoadKeysAsync(group, response, abandoned);
 
         // Do not record a denied request to list settings rollouts. Such denials are expected. An application routinely
         // lists the rollouts under the parent prefixes of its settings, even without permission to read them.
@@ -272,6 +275,7 @@ internal sealed class ValidatingGateway(
             ErrorCode.PermissionDenied => new QueryAnswer(response) { Message = PermissionDeniedMessageBuilder.Of(caller, query) },
             ErrorCode.Ok when query.ListConfig is { CountOnly: true } count =>
                 new QueryAnswer(response) { SecretPrefixes = _secrets.PrefixesAround(count.Prefix) },
+            ErrorCode.Ok when query.MarksUnencrypted => Withhold(query, _secrets.MarkUnencrypted(response), caller),
             _ => Withhold(query, _secrets.Reveal(response, showsSecrets), caller),
         };
     }
@@ -399,7 +403,11 @@ internal sealed class ValidatingGateway(
         Task<WatchPage?> NextPageAsync() => AskForPageAsync(async group =>
         {
             pages ??= group.WatchAsync(watch, abandoned).GetAsyncEnumerator(abandoned);
-            return await pages.MoveNextAsync() ? Describe(watch, pages.Current, caller) : null;
+            if (!await pages.MoveNextAsync())
+                return null;
+
+            await _secrets.LoadKeysAsync(group, pages.Current, abandoned);
+            return Describe(watch, pages.Current, caller);
         });
 
         Task<WatchPage?> AskForPageAsync(Func<GroupGateway, Task<WatchPage?>> ask) => RequestAsync(

@@ -54,11 +54,13 @@ internal static class RolloutSecretEraser
         {
             ListConfig list = new() { Prefix = folder, AfterKey = page?.Entries[^1].Key ?? "", Limit = Limits.PageItemsMax };
             page = await group.QueryAsync(new Query { Identity = identity, ListConfig = list }, stopping);
+            await secrets.LoadKeysAsync(group, page, stopping);
             foreach (Transaction rewrite in page.Entries.Select(rewriteOf).OfType<Transaction>())
             {
                 // Like drafts, this write changes no setting and is left out of the audit log.
                 Command command = new() { Identity = identity, AuditAction = AuditAction.DraftRollout, Transaction = rewrite };
-                if ((await group.ExecuteAsync(secrets.Protect(command), stopping)).Result is not { Error: ErrorCode.Ok, Outcome: not Outcome.DoneElse })
+                Command encrypted = await secrets.ProtectAsync(group, command, stopping);
+                if ((await group.ExecuteAsync(encrypted, stopping)).Result is not { Error: ErrorCode.Ok, Outcome: not Outcome.DoneElse })
                     return false;
             }
         }

@@ -4,7 +4,6 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Grains.Backup;
 using Coordinator.Peers.Startup;
-using Coordinator.Server.Access;
 using Coordinator.Server.Orleans;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Logging.Abstractions;

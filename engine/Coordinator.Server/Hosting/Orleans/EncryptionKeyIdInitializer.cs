@@ -1,5 +1,5 @@
+using Coordinator.Contracts;
 using Coordinator.Grains;
-using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 using Microsoft.Extensions.Options;
 using Orleans;

@@ -4,7 +4,6 @@ using Coordinator.Contracts;
 using Coordinator.Grains;
 using Coordinator.Peers;
 using Coordinator.Peers.Startup;
-using Coordinator.Server.Access;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Links;
 using Coordinator.Silo.Links;

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
 using Coordinator.Contracts;
-using Coordinator.Server.Access;
 using Coordinator.Silo.Http;
 using Google.Protobuf;
 

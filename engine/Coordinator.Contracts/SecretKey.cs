@@ -1,20 +1,21 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
-using Coordinator.Replica.State;
 
-namespace Coordinator.Server.Access;
+namespace Coordinator.Contracts;
 
 /// <summary>Encrypts and decrypts configuration values with one AES-256-GCM key.</summary>
 /// <remarks>
 /// An encrypted value is bound to the name of its configuration entry and cannot be decrypted under another name. The
-/// same request always produces the same ciphertext, because the server recognizes a retry by comparing the bytes of
-/// the requests.
+/// same request always produces the same ciphertext. An encrypted value consists of <see cref="Mark"/>, the key ID, the
+/// nonce, the tag and the ciphertext. In a detected password, four zero bytes precede the key ID. They mark the
+/// value as an otherwise ordinary setting.
 /// </remarks>
 internal sealed class SecretKey
 {
     public const int MinBytes = 32;
     public const int Overhead = 4 + sizeof(uint) + NonceBytes + TagBytes;
+    public const int PasswordOverhead = Overhead + sizeof(uint);
 
     private const int NonceBytes = 12;
     private const int TagBytes = 16;
@@ -45,11 +46,19 @@ internal sealed class SecretKey
 
     public static IReadOnlyList<uint> IdsOf(IReadOnlyList<ReadOnlyMemory<byte>> secrets) => [.. secrets.Select(secret => new SecretKey(secret.Span).Id)];
 
-    private static ReadOnlySpan<byte> Mark => SecretPrefixSet.CiphertextMark;
+    /// <summary>The first bytes of every encrypted value. They are not valid text in any common encoding.</summary>
+    public static ReadOnlySpan<byte> Mark => [0xC1, 0x00, 0xFF, 0x01];
+
+    private static ReadOnlySpan<byte> PasswordMark => [0xC1, 0x00, 0xFF, 0x01, 0, 0, 0, 0];
 
     public static bool IsEncrypted(ReadOnlySpan<byte> value) => value.Length >= Overhead && value.StartsWith(Mark);
 
-    public static uint IdOf(ReadOnlySpan<byte> encrypted) => BinaryPrimitives.ReadUInt32LittleEndian(encrypted[Mark.Length..]);
+    public static bool IsEncryptedPassword(ReadOnlySpan<byte> value) => value.Length >= PasswordOverhead && value.StartsWith(PasswordMark);
+
+    public static uint IdOf(ReadOnlySpan<byte> encrypted) => BinaryPrimitives.ReadUInt32LittleEndian(AlignKeyId(encrypted)[Mark.Length..]);
+
+    public byte[] EncryptPassword(string name, long sessionId, long requestId, ReadOnlySpan<byte> value) =>
+        [.. PasswordMark, .. Encrypt(name, sessionId, requestId, value).AsSpan(Mark.Length)];
 
     public byte[] Encrypt(string name, long sessionId, long requestId, ReadOnlySpan<byte> value)
     {
@@ -81,6 +90,7 @@ internal sealed class SecretKey
     /// </returns>
     public byte[]? Decrypt(string name, ReadOnlySpan<byte> encrypted)
     {
+        encrypted = AlignKeyId(encrypted);
         byte[] value = new byte[encrypted.Length - Overhead];
         using AesGcm aes = new(_encryption, TagBytes);
         try
@@ -95,4 +105,7 @@ internal sealed class SecretKey
             return null;
         }
     }
+
+    /// <summary>Skips bytes so that the key ID has the same offset in secrets and passwords.</summary>
+    private static ReadOnlySpan<byte> AlignKeyId(ReadOnlySpan<byte> encrypted) => IsEncryptedPassword(encrypted) ? encrypted[sizeof(uint)..] : encrypted;
 }
