@@ -7,7 +7,7 @@ namespace Coordinator.Benchmarks.Matrix.Machines;
 /// <summary>Finds and signals the processes that a child process has started.</summary>
 internal static class ProcessTree
 {
-    public const int Kill = 9, Terminate = 15, Continue = 18, Stop = 19;
+    public const int Interrupt = 2, Kill = 9, Terminate = 15, Continue = 18, Stop = 19;
 
     private const int NoSuchProcess = 3;
 

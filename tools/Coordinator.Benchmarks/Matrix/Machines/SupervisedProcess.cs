@@ -53,11 +53,11 @@ internal sealed class SupervisedProcess(TestMachine machine, Func<string[]> comm
         await _supervising;
     }
 
-    public Task StopAsync()
+    public Task StopAsync(int signal = ProcessTree.Terminate)
     {
         _isWanted = false;
         if (Pid is > 0 and int pid)
-            ProcessTree.Signal(pid, ProcessTree.Terminate);
+            ProcessTree.Signal(pid, signal);
         return _supervising;
     }
 

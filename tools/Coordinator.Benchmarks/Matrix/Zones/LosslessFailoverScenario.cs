@@ -1,12 +1,15 @@
 namespace Coordinator.Benchmarks.Matrix.Zones;
 
-/// <summary>A failover to a synchronous standby while all instances run. Every grant must stay held.</summary>
-internal sealed class LosslessFailoverScenario(ZoneDeployment deployment) : IZoneScenario
+/// <summary>A restart or a lossless failover while all instances run. Every grant must stay held.</summary>
+/// <param name="stop">The fault that stops the database.</param>
+/// <param name="start">The step that starts it again, or promotes its synchronous standby.</param>
+internal sealed class LosslessFailoverScenario(ZoneDeployment deployment, ZoneFaultKind stop, ZoneFaultKind start) : IZoneScenario
 {
     /// <summary>A time that exceeds both the session TTL and the wait for an unresponsive instance.</summary>
     private const double ObservedSeconds = 17;
 
-    public ZonePlan Plan { get; } = new(deployment, "ba", IsSynchronous: true, LeaseTtl: TimeSpan.FromMinutes(2), JobTtl: TimeSpan.FromMinutes(3));
+    public ZonePlan Plan { get; } =
+        new(deployment, "ba", IsSynchronous: start == ZoneFaultKind.Promote, LeaseTtl: TimeSpan.FromMinutes(2), JobTtl: TimeSpan.FromMinutes(3));
 
     public bool AllowsExceptions => false;
 
@@ -15,8 +18,8 @@ internal sealed class LosslessFailoverScenario(ZoneDeployment deployment) : IZon
         ZoneRecorder recorder = cluster.Recorder;
         double failedAt = recorder.Now;
         HashSet<long> tokens = [.. recorder.Successes(CallerOperation.Lock, after: 0).Select(grant => grant.Number)];
-        await cluster.ApplyAsync(new ZoneFault(ZoneFaultKind.PowerOffDatabase));
-        double promotedAt = await cluster.ApplyAsync(new ZoneFault(ZoneFaultKind.Promote));
+        await cluster.ApplyAsync(new ZoneFault(stop));
+        double promotedAt = await cluster.ApplyAsync(new ZoneFault(start));
 
         IEnumerable<CallerObservation> losses = recorder.Observations.Where(seen => seen.Outcome == CallerOutcome.Lost && seen.To > failedAt);
         await cluster.RequireAsync(() => losses.Any() || recorder.Observations.Any(HasSurvived), "a lock outlasts the failover or is lost");
@@ -29,7 +32,7 @@ internal sealed class LosslessFailoverScenario(ZoneDeployment deployment) : IZon
         await cluster.AwaitWritesAsync(Plan.Instances, promotedAt);
         await cluster.AwaitGrantsAsync(Plan.Instances, promotedAt);
         result.Notes.Add(
-            $"The failover took {outage.Seconds:F1} s. After it, writes resumed in {recorder.SecondsUntil(CallerOperation.Write, promotedAt):F1} s, "
+            $"The outage took {outage.Seconds:F1} s. After it, writes resumed in {recorder.SecondsUntil(CallerOperation.Write, promotedAt):F1} s, "
             + $"and granting in {recorder.SecondsUntil(CallerOperation.Lock, promotedAt):F1} s.");
 
         bool HasSurvived(CallerObservation seen) =>

@@ -77,6 +77,16 @@ internal sealed class ZoneCluster : IAsyncDisposable
             case ZoneFaultKind.Kill:
                 await InstanceOf(fault).KillAsync();
                 break;
+            case ZoneFaultKind.Stop:
+                await InstanceOf(fault).StopAsync();
+                break;
+            case ZoneFaultKind.StopDatabase:
+                await _databases.Primary.Database!.StopAsync(ProcessTree.Interrupt);
+                break;
+            case ZoneFaultKind.RestartDatabase:
+                _databases.Primary.Database!.EnsureRunning();
+                await _databases.AwaitPrimaryAsync();
+                break;
             case ZoneFaultKind.KillDatabase:
                 await _databases.Primary.Database!.KillAsync();
                 break;

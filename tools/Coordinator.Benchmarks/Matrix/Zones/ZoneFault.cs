@@ -11,6 +11,13 @@ internal enum ZoneFaultKind
     Pause,
     Resume,
     Kill,
+    Stop,
+
+    /// <summary>The primary database performs a fast shutdown.</summary>
+    StopDatabase,
+
+    /// <summary>The primary database starts again with all of its data.</summary>
+    RestartDatabase,
 
     /// <summary>The primary database is killed, which closes its connections.</summary>
     KillDatabase,

@@ -15,6 +15,8 @@ internal sealed record ZoneMatrixOptions(string[] Deployments, string Scenario)
           outage               An instance takes over and grants during a cut, and the failover then loses those grants
           disk-outage          The same, but the standby starts by crash recovery and keeps its timeline
           lossless             A failover to a synchronous standby while all instances run
+          restart, crash       The database is stopped or killed, and starts again while all instances run
+          cold-start           The only instance stops, and starts again after a restart of the database
 
         Options:
           --runs N             Number of runs for each deployment, each with the next seed (default: 1)
@@ -35,6 +37,17 @@ internal sealed record ZoneMatrixOptions(string[] Deployments, string Scenario)
         ["own-silos"] = ZoneDeployment.OwnSilos,
     };
 
+    private static readonly Dictionary<string, Func<ZoneDeployment, int, IZoneScenario>> ScenariosByName = new()
+    {
+        ["generated"] = (deployment, seed) => new GeneratedZoneScenario(deployment, seed),
+        ["outage"] = (deployment, _) => new ZoneOutageScenario(deployment, ZoneFaultKind.Promote),
+        ["disk-outage"] = (deployment, _) => new ZoneOutageScenario(deployment, ZoneFaultKind.StartCopy),
+        ["lossless"] = (deployment, _) => new LosslessFailoverScenario(deployment, ZoneFaultKind.PowerOffDatabase, ZoneFaultKind.Promote),
+        ["restart"] = (deployment, _) => new LosslessFailoverScenario(deployment, ZoneFaultKind.StopDatabase, ZoneFaultKind.RestartDatabase),
+        ["crash"] = (deployment, _) => new LosslessFailoverScenario(deployment, ZoneFaultKind.KillDatabase, ZoneFaultKind.RestartDatabase),
+        ["cold-start"] = (deployment, _) => new ColdStartScenario(deployment),
+    };
+
     public int Runs { get; private init; } = 1;
 
     public int Seed { get; private init; } = Random.Shared.Next(1_000_000);
@@ -49,10 +62,10 @@ internal sealed record ZoneMatrixOptions(string[] Deployments, string Scenario)
     /// <exception cref="FormatException">An argument is invalid.</exception>
     public static ZoneMatrixOptions Parse(string[] args)
     {
-        if (args is not [string deployments, "generated" or "outage" or "disk-outage" or "lossless", .. string[] rest])
+        if (args is not [string deployments, string scenario, .. string[] rest] || !ScenariosByName.ContainsKey(scenario))
             throw new FormatException("Name the deployments and one of the scenarios.");
 
-        ZoneMatrixOptions options = new(deployments == "all" ? [.. DeploymentsByName.Keys] : deployments.Split(','), args[1]);
+        ZoneMatrixOptions options = new(deployments == "all" ? [.. DeploymentsByName.Keys] : deployments.Split(','), scenario);
         if (options.Deployments.Except(DeploymentsByName.Keys).FirstOrDefault() is { } unknown)
             throw new FormatException($"Unknown deployment '{unknown}'.");
 
@@ -71,11 +84,5 @@ internal sealed record ZoneMatrixOptions(string[] Deployments, string Scenario)
         return options;
     }
 
-    public IZoneScenario CreateScenario(string deployment, int seed) => Scenario switch
-    {
-        "outage" => new ZoneOutageScenario(DeploymentsByName[deployment], ZoneFaultKind.Promote),
-        "disk-outage" => new ZoneOutageScenario(DeploymentsByName[deployment], ZoneFaultKind.StartCopy),
-        "lossless" => new LosslessFailoverScenario(DeploymentsByName[deployment]),
-        _ => new GeneratedZoneScenario(DeploymentsByName[deployment], seed),
-    };
+    public IZoneScenario CreateScenario(string deployment, int seed) => ScenariosByName[Scenario](DeploymentsByName[deployment], seed);
 }
