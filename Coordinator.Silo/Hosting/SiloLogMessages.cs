@@ -98,7 +98,8 @@ internal static partial class SiloLogMessages
     public static partial void SecretKeyMissing(this ILogger logger, string silo);
 
     [LoggerMessage(1047, LogLevel.Warning,
-        "The cluster was restored, and former holders may still be working until {Until:u}. {GracePeriod}", EventName = "GrantsHeldBack")]
+        "The cluster was restored or its database has restarted, and former holders may still be working until {Until:u}. {GracePeriod}",
+        EventName = "GrantsHeldBack")]
     public static partial void GracePeriodActive(this ILogger logger, DateTimeOffset until, string gracePeriod);
 
     [LoggerMessage(1065, LogLevel.Warning,

@@ -1,6 +1,8 @@
 using Coordinator.Contracts;
 using Coordinator.Raft;
 using Coordinator.Replica;
+using Coordinator.Replica.State;
+using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
@@ -10,20 +12,41 @@ public sealed class CommandGateTests
     private const long Second = 1_000_000;
 
     [Fact]
-    public void A_command_that_waited_longer_than_its_timeout_is_executed_after_the_delay()
+    public void A_command_that_waited_longer_than_its_timeout_is_executed_after_the_verification()
     {
         MachineUnderTest peer = new(new ConfState { Voters = [new(1)] });
         peer.Elect(voter: 0);
         peer.WriteAll();
         CommandTicket put = MachineUnderTest.Put("key");
-        peer.Turn(machine => machine.RunVerified(epoch: 1, TimeSpan.FromSeconds(12)));
+        peer.Turn(machine => machine.AwaitRunVerification());
         peer.Turn(machine => machine.Submit(put));
 
         Pass(peer, seconds: 11);
         Assert.Empty(peer.Completed);
-        Pass(peer, seconds: 2);
+        peer.Turn(machine => machine.RunVerified(epoch: 1, TimeSpan.Zero));
+        Pass(peer, seconds: 1);
 
         Assert.Equal(ErrorCode.Ok, Assert.Single(peer.Completed).Response.Result.Error);
+    }
+
+    [Fact]
+    public void After_the_verification_only_new_grants_wait_for_the_sessions_of_the_former_run()
+    {
+        MachineUnderTest peer = new(new ConfState { Voters = [new(1)] });
+        peer.Elect(voter: 0);
+        peer.WriteAll();
+        long held = Execute(peer, Acquire("held")).Token;
+
+        peer.Turn(machine => machine.RunVerified(epoch: 1, TimeSpan.FromSeconds(10)));
+        Pass(peer, seconds: 9);
+
+        Assert.Equal(ErrorCode.GrantsHeldBack, Execute(peer, Acquire("free")).Error);
+        Assert.Equal(Outcome.NotAcquired, Execute(peer, Acquire("held")).Outcome);
+        Assert.Equal(ErrorCode.Ok, Execute(peer, new Command { PutConfig = new() { Key = "key" } }).Error);
+        Assert.Equal(ErrorCode.Ok, Execute(peer, new Command { RenewLease = new() { Name = "held", LeaseId = held } }).Error);
+        Assert.Equal(1, CoordinationState.ReadSnapshot(peer.Machine.State.Freeze().Serialize()).HoldingCount);
+        Pass(peer, seconds: 2);
+        Assert.Equal(Outcome.Granted, Execute(peer, Acquire("free")).Outcome);
     }
 
     [Theory]
@@ -45,6 +68,16 @@ public sealed class CommandGateTests
         });
 
         Assert.Equal(stored, peer.Written.Count);
+    }
+
+    private static Command Acquire(string name) =>
+        new() { AcquireLease = new() { Name = name, Owner = "test", TtlUs = 60 * Second, Nonce = ByteString.CopyFrom(Guid.NewGuid().ToByteArray()) } };
+
+    private static CommandResult Execute(MachineUnderTest peer, Command command)
+    {
+        peer.Turn(machine => machine.Submit(MachineUnderTest.Ticket(command)));
+        peer.WriteAll();
+        return peer.Completed[^1].Response.Result;
     }
 
     private static void Pass(MachineUnderTest peer, int seconds)

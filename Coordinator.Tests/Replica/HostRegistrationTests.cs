@@ -90,7 +90,7 @@ public sealed class HostRegistrationTests
     {
         Exchange(_other, _primary);
         Promote(_records);
-        DatabaseRun recovered = _run;
+        VerifiedRun recovered = new(_run, _now);
 
         Promote(_records);
 
@@ -99,12 +99,40 @@ public sealed class HostRegistrationTests
     }
 
     [Fact]
+    public void The_records_in_a_dump_delay_no_restart_of_a_server_that_started_before_the_dump()
+    {
+        Exchange(_other);
+        _run = new DatabaseRun(System: 2, Timeline: 1, First.Start - 1);
+        Pass(seconds: 5, _primary);
+        VerifiedRun recovered = new(_run, _now);
+
+        Restart(_records);
+
+        Assert.Equal(RunAction.Continue, Decide(recovered).Action);
+    }
+
+    [Fact]
+    public void A_peer_accepts_the_answer_of_a_marker_directory_on_a_run_that_it_has_missed()
+    {
+        Exchange(_other, _primary);
+        _exited[_other.Id] = 0;
+        Restart(_records);
+        Exchange(new HostRegistration(Guid.NewGuid(), "heir"), HostState.Stopped);
+        _exited.Clear();
+
+        Restart(_records);
+
+        Assert.Equal(RunAction.Continue, Decide().Action);
+    }
+
+    [Fact]
     public void The_records_from_before_pg_upgrade_delay_no_failover()
     {
         _run = First with { Timeline = 3 };
         Exchange(_other, _primary);
         Restart(_records);
-        DatabaseRun upgraded = _run = _run with { System = 2, Timeline = 1 };
+        _run = _run with { System = 2, Timeline = 1 };
+        VerifiedRun upgraded = new(_run, _now);
         Exchange(_primary);
 
         Promote(_records);
@@ -162,7 +190,8 @@ public sealed class HostRegistrationTests
     [InlineData(0)]
     public void A_restart_needs_the_confirmation_of_every_active_host_even_without_a_timeline(long known)
     {
-        DatabaseRun first = _run = First with { System = known, Timeline = known };
+        _run = First with { System = known, Timeline = known };
+        VerifiedRun first = new(_run, _now);
         Exchange(_other, _primary);
 
         Restart(_records);
@@ -181,7 +210,7 @@ public sealed class HostRegistrationTests
 
         Restart(_records);
         Assert.Equal(RunAction.Continue, Decide().Action);
-        DatabaseRun restarted = _run;
+        VerifiedRun restarted = new(_run, _now);
         Promote(_records);
         Assert.Equal((RunAction.Wait, "other"), Decide(restarted));
     }
@@ -247,7 +276,7 @@ public sealed class HostRegistrationTests
     [Theory]
     [InlineData(false, 7)]
     [InlineData(true, 0)]
-    public void Commands_wait_for_a_TTL_from_the_first_arrival_unless_all_hosts_had_stopped(bool hasStopped, int remainingSeconds)
+    public void Grants_wait_for_a_TTL_from_the_first_arrival_unless_all_hosts_had_stopped(bool hasStopped, int remainingSeconds)
     {
         HostRegistration late = new(Guid.NewGuid(), "late");
         Exchange(_other, hasStopped ? HostState.Stopped : HostState.Active);
@@ -257,11 +286,11 @@ public sealed class HostRegistrationTests
 
         Exchange(late);
 
-        Assert.All([_primary, late], host => Assert.Equal(TimeSpan.FromSeconds(remainingSeconds), host.GetCommandDelay(_now)));
+        Assert.All([_primary, late], host => Assert.Equal(TimeSpan.FromSeconds(remainingSeconds), host.GetGrantDelay(_now)));
     }
 
     [Fact]
-    public void A_host_that_caused_a_recovery_does_not_delay_the_commands_after_a_later_cold_start()
+    public void A_host_that_caused_a_recovery_does_not_delay_the_grants_after_a_later_cold_start()
     {
         HostRegistration next = new(Guid.NewGuid(), "next");
         Exchange(_other);
@@ -272,13 +301,13 @@ public sealed class HostRegistrationTests
 
         Exchange(next);
 
-        Assert.Equal(TimeSpan.Zero, next.GetCommandDelay(_now));
+        Assert.Equal(TimeSpan.Zero, next.GetGrantDelay(_now));
     }
 
-    private (RunAction Action, string Unconfirmed) Decide(DatabaseRun? verified = null)
+    private (RunAction Action, string Unconfirmed) Decide(VerifiedRun? verified = null)
     {
         Exchange(_primary);
-        RunVerdict verdict = _primary.Decide(verified ?? First, isLossless: false, _now);
+        RunVerdict verdict = _primary.Decide(verified ?? new(First, At: TimeSpan.Zero), isLossless: false, _now);
         return (verdict.Action, string.Join(' ', verdict.Unconfirmed));
     }
 

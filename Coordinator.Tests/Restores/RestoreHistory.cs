@@ -133,7 +133,7 @@ internal sealed class RestoreHistory(PostgresServer server, RestorableCluster cl
         CommandResult second = await cluster.AcquireAsync(_held);
         if (second.Error == ErrorCode.GrantsHeldBack)
         {
-            await cluster.ExecuteAsync(new Command { EndHoldBack = new EndHoldBack() });
+            await EndGracePeriodAsync();
             return Result.Recovers;
         }
         if (second.Outcome == Outcome.NotAcquired)
@@ -143,9 +143,19 @@ internal sealed class RestoreHistory(PostgresServer server, RestorableCluster cl
         return Result.HasSecondHolder;
     }
 
+    private Task<CommandResult> EndGracePeriodAsync() => cluster.ExecuteAsync(new Command { EndHoldBack = new EndHoldBack() });
+
     private async Task GrantAsync()
     {
         CommandResult grant = await cluster.AcquireAsync(_held = $"lease-{++_leases}");
+
+        // A restart of the database under running hosts is followed by a short grace period.
+        if (grant.Error == ErrorCode.GrantsHeldBack)
+        {
+            await EndGracePeriodAsync();
+            grant = await cluster.AcquireAsync(_held);
+        }
+
         Assert.Equal((ErrorCode.Ok, Outcome.Granted), (grant.Error, grant.Outcome));
         Assert.True(grant.Token > _token, $"Token {grant.Token} follows token {_token}.");
         _token = grant.Token;

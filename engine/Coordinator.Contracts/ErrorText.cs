@@ -62,7 +62,7 @@ internal static class ErrorText
         ErrorCode.SnapshotInProgress => "This server is already sending a snapshot to another caller. Try again later.",
         ErrorCode.MemberNotUpgraded => "The request requires a higher feature level. Upgrade all servers, then confirm the upgrade.",
         ErrorCode.GrantsHeldBack =>
-            "The group was restored or its database lost changes. It grants no locks during a grace period, so that former holders can detect the loss. "
+            "The group was restored, or its database might have lost changes. It grants no locks during a grace period, so that former holders can stop. "
             + GracePeriodText.Remedy,
         ErrorCode.JobNotFound => "The job does not exist. It was never registered, or it was removed.",
         ErrorCode.JobInUse => "The job is running, or running instances define it and would register it again.",

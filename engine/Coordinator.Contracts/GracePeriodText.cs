@@ -26,7 +26,9 @@ internal static class GracePeriodText
             (null, { } leases) => $"No leases are granted until {format(leases)}",
             _ => null,
         };
-        string common = delayed is null ? "" : $"{delayed}, the end of the grace period after a restore or database failover. ";
+        string common = delayed is null
+            ? ""
+            : $"{delayed}, the end of the grace period after a restore, or a failover or restart of the database. ";
         string individual = longTtlsUntil is not { } longTtls
             ? ""
             : $"Requests with a long TTL are delayed until {format(longTtls)} at most, because the database might have lost a grant with that TTL. ";

@@ -46,7 +46,7 @@ internal sealed class ReplicaMachine
     private readonly EntryApplier _applier;
     private readonly IncomingPeerMessageHandler _incoming;
     private readonly OutgoingPeerMessageSender _outgoing;
-    private readonly CommandGate _gate;
+    private readonly CommandGate _gate = new();
     private ulong _activationCount;
     private long _tickedUs;
 
@@ -83,7 +83,6 @@ internal sealed class ReplicaMachine
         _leaseGracePeriodEnd = new GracePeriodEndEstimator(_replica, _time);
         _requestGracePeriodEnd = new GracePeriodEndEstimator(_replica, _time);
         var envelopes = new EnvelopeFactory(_replica, _peers, checks, _time);
-        _gate = new CommandGate(_replica);
         _ownership = new StorageOwnershipVerifier(_replica, rounds);
         _rollbackDetector = new StorageRollbackDetector(_replica, _peers, envelopes, _ownership);
         _stall = new StorageStallDetector(_replica, _ownership);
@@ -572,14 +571,17 @@ internal sealed class ReplicaMachine
     /// Restricts a replica that has just reactivated on a new run of its database to keep-alives and lease renewals
     /// (safety rule 35). Other commands and linearizable reads wait for <see cref="RunVerified"/>.
     /// </summary>
-    internal void AwaitRunVerification() => _gate.AwaitHosts();
+    internal void AwaitRunVerification() => _gate.Close(Raft.Term);
 
     /// <summary>Ends the restriction of the activation with the given epoch.</summary>
-    /// <param name="commandDelay">The time for which commands continue to wait.</param>
-    internal void RunVerified(long epoch, TimeSpan commandDelay)
+    /// <param name="grantDelay">The time for which the group must still grant nothing.</param>
+    internal void RunVerified(long epoch, TimeSpan grantDelay)
     {
-        if (epoch == _replica.Stored.Epoch)
-            _gate.OpenAfter(commandDelay);
+        if (epoch != _replica.Stored.Epoch)
+            return;
+
+        _gate.Open();
+        _proposer.DelayGrants(grantDelay);
     }
 
     /// <summary>
@@ -719,15 +721,12 @@ internal sealed class ReplicaMachine
         if (_gate.IsClosed)
         {
             _proposer.ProposeOnlyKeepAlives();
-        }
-        else
-        {
-            _proposer.Propose();
-            _divergence.ProposeIfDue();
+            return;
         }
 
-        if (!_gate.AwaitsHosts)
-            _reads.BeginRound();
+        _proposer.Propose();
+        _divergence.ProposeIfDue();
+        _reads.BeginRound();
     }
 
     private void Tick()

@@ -237,7 +237,7 @@ public sealed class CallerContractTests(CallerCluster cluster) : IClassFixture<C
             await (await GrantedAsync(acquiring)).ReleaseAsync();
     }
 
-    /// <summary>Returns the first result other than an outage, which an API may report after a short wait.</summary>
+    /// <summary>Returns the first result other than an outage or the grace period that follows it.</summary>
     private static async Task<CallerGrant?> UntilRespondedAsync(ILockCaller caller, Func<string> nextName, TimeSpan wait)
     {
         CallerGrant? grant = null;
@@ -249,7 +249,7 @@ public sealed class CallerContractTests(CallerCluster cluster) : IClassFixture<C
                     grant = await caller.TryAcquireAsync(nextName(), wait).WaitAsync(WaitTimeout);
                     return true;
                 }
-                catch (Exception e) when (caller.IsOutage(e))
+                catch (Exception e) when (caller.IsOutage(e) || e.Message.Contains(nameof(ErrorCodes.GrantsHeldBack), StringComparison.Ordinal))
                 {
                     return false;
                 }

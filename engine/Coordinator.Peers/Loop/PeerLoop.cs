@@ -385,7 +385,7 @@ internal sealed class PeerLoop : IAsyncDisposable
 
     private void UseVerifiedRun(long epoch, long databaseStart)
     {
-        _replica.RunVerified(epoch, _failovers?.CommandDelay ?? TimeSpan.Zero);
+        _replica.RunVerified(epoch, _failovers?.GrantDelay ?? TimeSpan.Zero);
         DatabaseStart = databaseStart;
     }
 

@@ -127,10 +127,12 @@ internal sealed class PeerStorageWorker(
     {
         try
         {
+            if (outcome == WriteOutcome.Committed && failovers?.OnCommitted(write) == false)
+                outcome = WriteOutcome.Unknown;
+
             if (outcome == WriteOutcome.Committed)
             {
                 committed?.Invoke(write);
-                failovers?.OnCommitted(write);
                 _verifier.Committed(write);
             }
 

@@ -321,10 +321,10 @@ internal sealed class PeerDatabase : IAsyncDisposable
         _connections.UseAsync(connection => LostActivationStore.DeleteAsync(connection, storageIds), cancellationToken);
 
     /// <inheritdoc cref="VerifiedRunStore.ReadAsync"/>
-    internal Task<DatabaseRun?> ReadVerifiedRunAsync(Guid storageId, CancellationToken cancellationToken) =>
+    internal Task<VerifiedRun?> ReadVerifiedRunAsync(Guid storageId, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => VerifiedRunStore.ReadAsync(connection, storageId), cancellationToken);
 
-    internal Task WriteVerifiedRunAsync(Guid storageId, DatabaseRun run, CancellationToken cancellationToken) =>
+    internal Task WriteVerifiedRunAsync(Guid storageId, VerifiedRun run, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => VerifiedRunStore.WriteAsync(connection, storageId, run), cancellationToken);
 
     internal Task DeleteVerifiedRunAsync(Guid storageId, CancellationToken cancellationToken) =>

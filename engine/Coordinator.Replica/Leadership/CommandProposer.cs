@@ -26,6 +26,10 @@ internal sealed class CommandProposer(
     private long _proposedStampUs;
     private bool _hasReportedClocks;
 
+    /// <summary>The time until which the group must grant nothing, and the last such time in this term's log.</summary>
+    private long _grantsFromUs;
+    private long _proposedGrantsFromUs;
+
     /// <summary>The target of a leadership transfer that starts after this turn's proposals.</summary>
     private PeerId _transferTo;
 
@@ -84,9 +88,13 @@ internal sealed class CommandProposer(
     {
         _proposedStampUs = 0;
         _hasReportedClocks = false;
+        _proposedGrantsFromUs = 0;
         _commands.RemoveAll(ticket => ticket.IsOrdered);
         ordered.Reset();
     }
+
+    /// <summary>Makes this replica start a grace period if it leads within the given time (safety rule 35).</summary>
+    public void DelayGrants(TimeSpan delay) => _grantsFromUs = Math.Max(_grantsFromUs, replica.NowUs + (long)delay.TotalMicroseconds);
 
     /// <summary>
     /// Requests a leadership transfer. A transfer blocks all proposals, so delayed commands are proposed first.
@@ -126,10 +134,7 @@ internal sealed class CommandProposer(
         ProposeCommandsAndTime();
         peerChanges.Propose();
         raises.Propose();
-        if (!_transferTo.IsNone)
-            transfer.Request(_transferTo);
-
-        _transferTo = PeerId.None;
+        BeginRequestedTransfer();
     }
 
     /// <summary>
@@ -151,6 +156,8 @@ internal sealed class CommandProposer(
         CommandTicket[] renewals = TakeAllSharedRenewals();
         if (_keepAlives.Count + renewals.Length > 0)
             ProposeKeepAlives(renewed: [], renewals);
+
+        BeginRequestedTransfer();
     }
 
     /// <summary>
@@ -174,6 +181,14 @@ internal sealed class CommandProposer(
         _keepAlives.Clear();
     }
 
+    private void BeginRequestedTransfer()
+    {
+        if (!_transferTo.IsNone)
+            transfer.Request(_transferTo);
+
+        _transferTo = PeerId.None;
+    }
+
     private void ProposeCommandsAndTime()
     {
         // If a session, lease or other item is due to expire, propose a new timestamp, unless an in-flight entry
@@ -181,9 +196,10 @@ internal sealed class CommandProposer(
         bool hasExpiredItem = replica.State.NextDueUs <= time.StampUs;
         bool needsStamp = hasExpiredItem && _proposedStampUs < replica.State.NextDueUs;
         bool reportsClocks = !_hasReportedClocks && Clocks is not null && replica.State.Holdings.Recovery is not null;
+        bool delaysGrants = _grantsFromUs > Math.Max(replica.NowUs, _proposedGrantsFromUs) && replica.State.FeatureLevel >= FeatureLevels.ReplicatedJumps;
 
         // Propose keep-alives before any timestamp that could expire more sessions, including that of a command.
-        bool proposesCommand = _commands.Count > 0 || reportsClocks;
+        bool proposesCommand = _commands.Count > 0 || reportsClocks || delaysGrants;
         bool canExpireSessions = needsStamp || (hasExpiredItem && proposesCommand);
         CommandTicket[] shared = TakeSharedRenewals();
         RenewLease[] renewed = hasExpiredItem ? FindWaitingRenewals() : [];
@@ -196,6 +212,9 @@ internal sealed class CommandProposer(
         // The report precedes the commands, so that the first acquire after a start already benefits from it.
         if (reportsClocks)
             _hasReportedClocks = TryProposeOwn(new Command { ReportClocks = Clocks });
+
+        if (delaysGrants && !TryProposeGrantDelay())
+            return;
 
         if (_commands.Count == 0)
         {
@@ -377,6 +396,15 @@ internal sealed class CommandProposer(
     /// carries a timestamp (safety rule 12).
     /// </summary>
     private void ProposeAdvanceTime() => TryProposeOwn(new Command { AdvanceTime = new AdvanceTime() });
+
+    private bool TryProposeGrantDelay()
+    {
+        if (!TryProposeOwn(new Command { ReportDatabaseRuns = new ReportDatabaseRuns { GrantDelayUs = _grantsFromUs - replica.NowUs } }))
+            return false;
+
+        _proposedGrantsFromUs = _grantsFromUs;
+        return true;
+    }
 
     private bool TryProposeOwn(Command command)
     {

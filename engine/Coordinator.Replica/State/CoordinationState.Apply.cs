@@ -323,6 +323,9 @@ internal sealed partial class CoordinationState
             case Command.OperationOneofCase.ReportClocks:
                 Holdings.CreditElapsedTime(command.ReportClocks, context.LogTimeUs);
                 return new ApplyResult(Nothing, 0);
+            case Command.OperationOneofCase.ReportDatabaseRuns when command.ReportDatabaseRuns.GrantDelayUs > 0:
+                Holdings.ExtendGracePeriod(EntryApplyContext.After(context.LogTimeUs, command.ReportDatabaseRuns.GrantDelayUs));
+                return new ApplyResult(Nothing, 0);
             case Command.OperationOneofCase.ReportDatabaseRuns:
                 if (DatabaseRuns.Record(command.ReportDatabaseRuns, Membership, Math.Max(PublicIndex, Revision)) is { } target)
                     JumpTo(target);

@@ -18,7 +18,7 @@ public sealed record CallerHistoryExemption(string Name, Func<CallerHistory, Cal
     public static IReadOnlyList<CallerHistoryExemption> All { get; } = [NoActiveHost, UnknownHost];
 
     private static bool ConcernsGrants(CallerHistoryViolation violation) =>
-        violation.Invariant.Length > 0;
+        violation.Invariant is CallerHistoryViolation.NoOverlap or CallerHistoryViolation.NoRepeatedRun;
 
     private static bool IsByUnknownHost(CallerHistory history, CallerHistoryViolation violation, LostInterval loss)
     {

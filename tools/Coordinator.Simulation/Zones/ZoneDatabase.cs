@@ -23,18 +23,18 @@ internal sealed class ZoneDatabase(SimulatedPeerRow row, DatabaseRun run)
     public DatabaseMoment Marker { get; set; }
 
     /// <summary>The run on which the peer's storage last started or was recovered, or null.</summary>
-    public DatabaseRun? VerifiedRun { get; set; }
+    public VerifiedRun? VerifiedRun { get; set; }
 
     /// <summary>The name of the primary instance, and the number of its heartbeats.</summary>
     public (string? Host, long Heartbeat) Primary { get; set; }
 
-    public bool HasActiveHost => _records.Values.Any(record => record.State == HostState.Active && !record.Precedes(VerifiedRun ?? run));
+    public bool HasActiveHost => _records.Values.Any(record => record.State == HostState.Active && VerifiedRun?.Follows(record) != true);
 
     /// <summary>Returns a server that starts on a copy of the current data.</summary>
     public ZoneDatabase CopyTo(DatabaseRun other) =>
         new(Row.Copy(), other) { _records = new(_records), _losses = new(_losses), Marker = Marker, VerifiedRun = VerifiedRun, Primary = Primary };
 
-    public LoadedPeer Load() => Row.Load() with { Moment = Moment, DatabaseStart = run.Start };
+    public LoadedPeer Load(TimeSpan time) => Row.Load() with { Moment = Moment, DatabaseStart = run.Start, DatabaseUnixUs = (long)time.TotalMicroseconds };
 
     public HostReading ReadHosts(TimeSpan time) => new(run, time, [.. _records.Values]);
 

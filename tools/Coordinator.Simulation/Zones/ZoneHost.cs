@@ -84,7 +84,7 @@ internal sealed class ZoneHost
         }
     }
 
-    public async Task<RunVerdict> VerifyAsync(DatabaseRun verified)
+    public async Task<RunVerdict> VerifyAsync(VerifiedRun verified)
     {
         while (true)
         {
@@ -142,7 +142,7 @@ internal sealed class ZoneHost
     {
         if (await ConnectAsync() is not { } database)
             return false;
-        HostReading reading = database.ReadHosts(Now) with { ExitedCounts = Folder.ReadExited(database.Position) };
+        HostReading reading = database.ReadHosts(_zones.DatabaseTime) with { ExitedCounts = Folder.ReadExited(database.Position) };
         if (Registration.OnRead(reading, state, Now) is not { } update)
             return true;
 

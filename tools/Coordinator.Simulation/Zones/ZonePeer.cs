@@ -110,7 +110,7 @@ internal sealed class ZonePeer
 
     private bool Accepts(ZoneDatabase database) => _run!.ServerStart == database.Run.Start;
 
-    private void UseVerifiedRun(ReplicaMachine replica, LoadedPeer loaded) => replica.RunVerified(loaded.Epoch, _host.Registration.GetCommandDelay(_host.Now));
+    private void UseVerifiedRun(ReplicaMachine replica, LoadedPeer loaded) => replica.RunVerified(loaded.Epoch, _host.Registration.GetGrantDelay(_host.Now));
 
     private async Task WriteAsync(PeerWrite write)
     {
@@ -161,7 +161,7 @@ internal sealed class ZonePeer
         }
 
         database!.Row.Epoch++;
-        LoadedPeer loaded = database.Load();
+        LoadedPeer loaded = database.Load(_zones.DatabaseTime);
         _run = _run!.AfterReactivation(loaded);
         Turn(replica =>
         {

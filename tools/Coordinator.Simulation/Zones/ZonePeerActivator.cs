@@ -19,11 +19,11 @@ internal sealed class ZonePeerActivator(ZoneTopology zones, ZoneHost host, Prng 
         if (await host.ConnectAsync() is not { } database)
             return null;
 
-        DatabaseRun verified = database.VerifiedRun ?? DatabaseRun.Of(database.Marker);
-        PeerEvidence evidence = ReadEvidence(database) with { IsNewRun = database.Run.HasReplaced(verified) };
+        VerifiedRun verified = database.VerifiedRun ?? new(DatabaseRun.Of(database.Marker), At: TimeSpan.Zero);
+        PeerEvidence evidence = ReadEvidence(database) with { IsNewRun = database.Run.HasReplaced(verified.Run) };
         database.Row.Epoch++;
         database.Row.ActivationMark = activationId;
-        LoadedPeer loaded = database.Load();
+        LoadedPeer loaded = database.Load(zones.DatabaseTime);
         evidence = evidence with { LostActivations = database.ReadLosses() };
         await host.Process.DelayAsync(random.Skewed(10_000, 4_000_000));
         if (StorageVerdictPolicy.AwaitsOtherHosts(evidence))
@@ -48,7 +48,7 @@ internal sealed class ZonePeerActivator(ZoneTopology zones, ZoneHost host, Prng 
         if (await host.ConnectAsync() != database)
             return null;
         if (database.Row.StorageId == loaded.StorageId)
-            database.VerifiedRun = database.Run;
+            database.VerifiedRun = VerifiedRun.Of(loaded);
         HostActivation activation = host.Registration.Add(loaded.Key, new StorageMark(loaded.StorageId, loaded.Epoch, loaded.WriteSeq), host.Now);
         await host.ExchangeAsync();
         if (await host.ConnectAsync() != database)
@@ -90,7 +90,7 @@ internal sealed class ZonePeerActivator(ZoneTopology zones, ZoneHost host, Prng 
             Chunks = { [(0, 0)] = snapshot },
         };
         database.Marker = database.Moment;
-        database.VerifiedRun = database.Run;
+        database.VerifiedRun = VerifiedRun.Of(loaded);
         zones.World.Coverage.Count(CoverageEvent.RecoveredFromDataLoss);
     }
 

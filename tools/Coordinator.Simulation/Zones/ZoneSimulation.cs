@@ -21,8 +21,8 @@ internal sealed class ZoneSimulation
     /// <summary>Covers the longest TTL, a grace period of that length, and a second one after a late report.</summary>
     private const long MaxHealingUs = 900 * Second;
 
-    /// <summary>Covers a reconnection, the default TTL for which commands wait, and a writer's pause.</summary>
-    private const long MaxSwitchoverDelayUs = 16 * Second;
+    /// <summary>Covers a reconnection, the 2 s that the other hosts' checks can add, and a writer's pause.</summary>
+    private const long MaxSwitchoverDelayUs = 6 * Second;
 
     private readonly SimulatedWorld _world;
     private readonly ZoneTopology _zones;
@@ -213,7 +213,7 @@ internal sealed class ZoneSimulation
         long promotedUs = _zones.NowUs;
         Require(PassUntil(MaxSwitchoverDelayUs, () => History.Writes[^1].RequestedUs > promotedUs), Invariant, "no write succeeded after the promotion");
         bool HasNewLock() => History.Grants.Any(grant => grant.Kind == GrantKind.Lock && grant.RequestedUs > promotedUs);
-        Require(PassUntil(35 * Second, HasNewLock), Invariant, "no lock was granted after the promotion");
+        Require(PassUntil(45 * Second, HasNewLock), Invariant, "no lock was granted after the promotion");
     }
 
     private void Heal()

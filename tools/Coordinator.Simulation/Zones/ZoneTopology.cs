@@ -30,6 +30,8 @@ internal sealed class ZoneTopology(SimulatedWorld world, ZoneDatabase database, 
 
     public long NowUs => world.Events.NowUs;
 
+    public TimeSpan DatabaseTime => TimeSpan.FromMilliseconds(world.UnixMs);
+
     /// <summary>Whether the server confirms commits. It waits for a synchronous standby indefinitely.</summary>
     private bool CanCommit => !_isStopped && !(isSynchronous && _lagging is not null);
 

@@ -138,20 +138,12 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         {
             return evidence with { Change = StorageChange.None };
         }
-        if (options.Hosts is { } hosts)
+        if (await AwaitOtherHostsAsync(loaded, reading, evidence, cancellationToken) is { } action)
         {
-            // Storage that no activation of this version has recorded has only the identity in its marker.
-            DatabaseRun verified = await database.ReadVerifiedRunAsync(loaded.StorageId, cancellationToken)
-                ?? DatabaseRun.Of(reading.Marker!.Findings.Identity);
-            evidence = evidence with { IsNewRun = DatabaseRun.Of(loaded).HasReplaced(verified) };
-            if (StorageVerdictPolicy.AwaitsOtherHosts(evidence))
-            {
-                RunVerdict run = await hosts.VerifyAsync(verified, options.LosslessFailovers, log, cancellationToken);
-                if (run.Run.Start != loaded.DatabaseStart || await WasLossReportedAsync(loaded, known: null, cancellationToken))
-                    return null;
-                if (run.Action == RunAction.Recover)
-                    return evidence with { HasUnconfirmedHost = true };
-            }
+            if (await WasLossReportedAsync(loaded, known: null, cancellationToken))
+                return null;
+            if (action == RunAction.Recover)
+                return evidence with { HasUnconfirmedHost = true };
         }
         // The other peers rely on this record. After a restart, the file also no longer knows the last activation.
         if (evidence is { Change: StorageChange.Timeline or StorageChange.Copy, IsUnverified: false, IsApplication: false })
@@ -174,12 +166,28 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         static bool IsRecovery(PeerEvidence assumed) => StorageVerdictPolicy.Decide(assumed).Action == StorageAction.Recover;
     }
 
+    /// <returns>The hosts' verdict on the database's run, or null if the peer needs none (safety rule 35).</returns>
+    private async Task<RunAction?> AwaitOtherHostsAsync(LoadedPeer loaded, MarkerReading reading, PeerEvidence evidence, CancellationToken cancellationToken)
+    {
+        if (options.Hosts is not { } hosts)
+            return null;
+
+        // Storage that no activation of this version has recorded has only the identity in its marker.
+        VerifiedRun verified = await database.ReadVerifiedRunAsync(loaded.StorageId, cancellationToken)
+            ?? new VerifiedRun(DatabaseRun.Of(reading.Marker!.Findings.Identity), At: TimeSpan.Zero);
+        if (!StorageVerdictPolicy.AwaitsOtherHosts(evidence with { IsNewRun = DatabaseRun.Of(loaded).HasReplaced(verified.Run) }))
+            return null;
+
+        RunVerdict verdict = await hosts.VerifyAsync(verified, options.LosslessFailovers, log, cancellationToken);
+        return verdict.Run.Start == loaded.DatabaseStart ? verdict.Action : throw new IOException("The database has moved to another server.");
+    }
+
     private async Task<FailoverGuard?> CountActivationAsync(LoadedPeer loaded, CancellationToken cancellationToken)
     {
         if (options.Hosts is not { } hosts)
             return null;
 
-        await database.WriteVerifiedRunAsync(loaded.StorageId, DatabaseRun.Of(loaded), cancellationToken);
+        await database.WriteVerifiedRunAsync(loaded.StorageId, VerifiedRun.Of(loaded), cancellationToken);
         HostActivation activation = await hosts.CountAsync(loaded, cancellationToken);
         return new FailoverGuard(hosts, activation, RunVerification.Of(loaded), options, log);
     }
@@ -199,7 +207,7 @@ internal sealed class StorageVerdictExecutor(PeerDatabase database, WitnessOptio
         var (renewed, gracePeriod) = DataLossRecovery.Create(peers, isUpgrade, await database.ReadLatestTimeAsync(cancellationToken), reported ?? default);
         await PeerActivator.PrepareAsync(renewed, database, options, cancellationToken);
         foreach (NewPeer peer in options.Hosts is null ? [] : renewed)
-            await database.WriteVerifiedRunAsync(peer.StorageId, DatabaseRun.Of(loaded), cancellationToken);
+            await database.WriteVerifiedRunAsync(peer.StorageId, VerifiedRun.Of(loaded), cancellationToken);
         bool isRecovered = await database.RenewPeersAsync(loaded.Key, peers, renewed, cancellationToken);
         if (isRecovered)
             PeerHostLogMessages.StorageRenewed(log, why, gracePeriod, time.GetUtcNow());

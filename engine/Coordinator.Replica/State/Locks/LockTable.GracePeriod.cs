@@ -39,6 +39,9 @@ internal sealed partial class LockTable
             Recovery = null;
     }
 
+    /// <summary>Grants nothing until the given time. Existing grants remain (safety rule 35).</summary>
+    public void ExtendGracePeriod(long untilUs) => SetGracePeriod(Math.Max(GracePeriodEndUs, untilUs), Math.Max(LeaseGracePeriodEndUs, untilUs));
+
     /// <summary>Sets the end of the <see cref="RequestGracePeriod"/>, and serves the released waiters.</summary>
     public void SetRequestGracePeriod(long untilUs, long nowUs)
     {
@@ -91,8 +94,13 @@ internal sealed partial class LockTable
 
     private bool IsHeldBack(LockClaim claim) => GracePeriodEndUs != 0 || claim.IsDelayed;
 
-    private StoredCommandResult NotGranted(LockClaim claim) =>
-        IsHeldBack(claim) ? StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack) : StoredCommandResult.NotAcquired;
+    private StoredCommandResult NotGranted(LockClaim claim)
+    {
+        // The grace period after a restart leaves the holders in place, and a conflict with them is certain.
+        bool meetsHolder = claim.Parts.Exists(part => part.Resource.Holders.Count > 0 && !Fits(part));
+        bool isHeldBack = claim.IsDelayed || (GracePeriodEndUs != 0 && !meetsHolder);
+        return isHeldBack ? StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack) : StoredCommandResult.NotAcquired;
+    }
 
     private void EndGraceDeadlines(long upToUs)
     {

@@ -30,7 +30,8 @@ internal sealed partial class LockTable
         };
         PerResourceLockClaim part = CreatePart(claim, HoldingKind.Lease, acquire.Name, isShared: false, permits: 0);
         claim.Parts.Add(part);
-        if (RequestGrace.DelaysNew(claim, context.LogTimeUs, LeaseGracePeriodEndUs) || LeaseGracePeriodEndUs != 0)
+        bool awaitsGracePeriod = LeaseGracePeriodEndUs != 0 && part.Resource.Holders.Count == 0;
+        if (RequestGrace.DelaysNew(claim, context.LogTimeUs, LeaseGracePeriodEndUs) || awaitsGracePeriod)
             return StoredCommandResult.Rejected(ErrorCode.GrantsHeldBack).ToApplyResult();
         if (!part.Resource.HasRoomFor(part))
             return StoredCommandResult.NotAcquired.ToApplyResult();

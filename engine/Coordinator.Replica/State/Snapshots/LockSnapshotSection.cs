@@ -126,7 +126,9 @@ internal static class LockSnapshotSection
 
     private static void RestoreHolding(CoordinationState state, SnapshotReader reader, LockClaim claim)
     {
-        if ((claim.Lease is null ? state.Holdings.GracePeriodEndUs : state.Holdings.LeaseGracePeriodEndUs) != 0)
+        // From level 16, a grace period can begin while grants are held.
+        long gracePeriodEndUs = claim.Lease is null ? state.Holdings.GracePeriodEndUs : state.Holdings.LeaseGracePeriodEndUs;
+        if (gracePeriodEndUs != 0 && state.FeatureLevel < FeatureLevels.ReplicatedJumps)
             reader.Fail($"the claim of entry {claim.Id} was granted during the grace period.");
         foreach (PerResourceLockClaim part in claim.Parts)
         {

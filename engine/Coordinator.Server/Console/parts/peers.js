@@ -22,7 +22,8 @@ export const toneOf = group =>
       : 'good';
 
 /** Describes the grace period after a restore. */
-export const gracePeriodNotice = (until, grants = 'locks') => `The cluster was restored, so no ${grants} are granted until ${moment(until)}.`;
+export const gracePeriodNotice = (until, grants = 'locks') =>
+  `The cluster was restored or its database has restarted, so no ${grants} are granted until ${moment(until)}.`;
 
 const copiesOf = group => `${group.votersCaughtUp} of ${group.voters} copies of the data ${group.votersCaughtUp === 1 ? 'is' : 'are'} up to date`;
 

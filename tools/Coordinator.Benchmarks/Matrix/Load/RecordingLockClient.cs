@@ -50,6 +50,11 @@ internal sealed class RecordingLockClient(OperationRecorder<LockOperationInput, 
             GivesBackLater();
             recorder.GiveUp(acquire);
         }
+        catch (CoordinatorException e) when (e.Code == ErrorCodes.GrantsHeldBack)
+        {
+            // A restart of the database is followed by a short grace period.
+            recorder.HadNoEffect(acquire);
+        }
         return null;
 
         // If the lock is granted anyway, the client releases it at some later time.

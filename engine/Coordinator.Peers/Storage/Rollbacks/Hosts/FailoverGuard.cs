@@ -17,10 +17,10 @@ internal sealed class FailoverGuard(HostRegistry hosts, HostActivation activatio
     private volatile RunVerification _state = initial;
 
     /// <summary>
-    /// The time for which commands still wait after the verification. A development database has no standby, but can
+    /// The time for which nothing is granted after the verification. A development database has no standby, but can
     /// restart with every debugging session.
     /// </summary>
-    public TimeSpan CommandDelay => options.LosslessFailovers || options.AcceptsReset ? TimeSpan.Zero : hosts.CommandDelay;
+    public TimeSpan GrantDelay => options.LosslessFailovers || options.AcceptsReset ? TimeSpan.Zero : hosts.GrantDelay;
 
     /// <summary>Returns whether the peer can write or confirm its epoch on a server without reactivating.</summary>
     public bool Accepts(long serverStart) => serverStart == _state.ServerStart && !hosts.HasLeft(serverStart);
@@ -32,7 +32,12 @@ internal sealed class FailoverGuard(HostRegistry hosts, HostActivation activatio
     public void OnServing(GracePeriod holds) => hosts.OnServing(activation, holds);
 
     /// <inheritdoc cref="HostRegistry.OnCommitted" path="/summary"/>
-    public void OnCommitted(PeerWrite write) => hosts.OnCommitted(activation, write);
+    /// <returns>False if the write is in doubt, because the host might have confirmed a later run without it.</returns>
+    public bool OnCommitted(PeerWrite write)
+    {
+        hosts.OnCommitted(activation, write);
+        return !hosts.HasLeft(_state.ServerStart);
+    }
 
     /// <returns>Whether the peer must grant nothing until <see cref="VerifyAsync"/> has succeeded.</returns>
     public bool OnReactivated(LoadedPeer loaded)
@@ -45,7 +50,8 @@ internal sealed class FailoverGuard(HostRegistry hosts, HostActivation activatio
     }
 
     /// <summary>Returns whether the database has an unverified run, after this host has reported its losses.</summary>
-    public async Task<bool> HasNewRunAsync(CancellationToken cancellationToken) => (await hosts.ConfirmAsync(cancellationToken)).HasReplaced(_state.Verified);
+    public async Task<bool> HasNewRunAsync(CancellationToken cancellationToken) =>
+        (await hosts.ConfirmAsync(cancellationToken)).HasReplaced(_state.Verified.Run);
 
     /// <summary>Waits for the verdict on the database's current run.</summary>
     /// <returns>Whether the peer can continue. Otherwise, its group must recover.</returns>

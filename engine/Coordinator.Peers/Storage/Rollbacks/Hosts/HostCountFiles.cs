@@ -52,7 +52,7 @@ internal sealed class HostCountFiles(string folder, Guid ownId, ILogger log) : I
         Dictionary<Guid, long> counts = [];
         foreach (HostRecord record in reading.Unconfirmed.Where(record => record.Id != ownId))
         {
-            if (ReadUnlessLocked(PathOf(record.Id)) is { } count)
+            if (ReadUnlessLocked(PathOf(record.Id)) is { } count && reading.CanConfirm(record, count))
                 counts[record.Id] = count;
         }
 
@@ -69,7 +69,7 @@ internal sealed class HostCountFiles(string folder, Guid ownId, ILogger log) : I
 
         try
         {
-            using StreamReader file = new(new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.None));
+            using StreamReader file = new(OpenLocked(path, FileMode.Open));
             return long.TryParse(file.ReadToEnd(), CultureInfo.InvariantCulture, out long count) ? count : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -77,6 +77,23 @@ internal sealed class HostCountFiles(string folder, Guid ownId, ILogger log) : I
             // The peers wait for the host itself, and log its name if it does not respond.
             return null;
         }
+    }
+
+    /// <exception cref="IOException">Another host holds the lock, or file locks have no effect here.</exception>
+    private static FileStream OpenLocked(string path, FileMode mode)
+    {
+        FileStream file = new(path, mode, FileAccess.ReadWrite, FileShare.None, bufferSize: 0);
+        try
+        {
+            File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None).Dispose();
+        }
+        catch (IOException)
+        {
+            return file;
+        }
+
+        file.Dispose();
+        throw new IOException($"The file {path} cannot be locked.");
     }
 
     private string PathOf(Guid id) => Path.Combine(folder, $"{id}{Extension}");
@@ -97,7 +114,7 @@ internal sealed class HostCountFiles(string folder, Guid ownId, ILogger log) : I
         if (_own is null)
         {
             Directory.CreateDirectory(folder);
-            _own = new FileStream(PathOf(ownId), FileMode.OpenOrCreate, FileAccess.Write, FileShare.None, bufferSize: 0);
+            _own = OpenLocked(PathOf(ownId), FileMode.OpenOrCreate);
             FolderFlush.Flush(folder);
         }
 

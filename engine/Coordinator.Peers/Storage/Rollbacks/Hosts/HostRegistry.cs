@@ -42,13 +42,13 @@ internal sealed class HostRegistry
 
     public Guid Id => _registration.Id;
 
-    /// <inheritdoc cref="HostRegistration.GetCommandDelay"/>
-    public TimeSpan CommandDelay
+    /// <inheritdoc cref="HostRegistration.GetGrantDelay"/>
+    public TimeSpan GrantDelay
     {
         get
         {
             lock (_gate)
-                return _registration.GetCommandDelay(Now);
+                return _registration.GetGrantDelay(Now);
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class HostRegistry
 
     /// <summary>Waits until the other hosts have confirmed the database's current run, or are overdue.</summary>
     /// <inheritdoc cref="HostRegistration.Decide" path="/param"/>
-    public async Task<RunVerdict> VerifyAsync(DatabaseRun verified, bool isLossless, ILogger log, CancellationToken cancellationToken)
+    public async Task<RunVerdict> VerifyAsync(VerifiedRun verified, bool isLossless, ILogger log, CancellationToken cancellationToken)
     {
         TimeSpan startedAt = Now;
         while (true)

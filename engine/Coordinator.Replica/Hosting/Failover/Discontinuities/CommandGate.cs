@@ -2,29 +2,21 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.Failover;
 
-/// <summary>Decides what a replica must delay after a discontinuity of its database (safety rule 35).</summary>
+/// <summary>Restricts a replica until the hosts have confirmed a new run of its database (safety rule 35).</summary>
 /// <remarks>Invariant: while the gate is closed, the replica proposes nothing that can end or grant anything.</remarks>
-internal sealed class CommandGate(ReplicaContext replica)
+internal sealed class CommandGate
 {
     /// <summary>The status detail of a peer whose gate is closed.</summary>
-    public const string ClosedDetail = "The database has failed over or restarted. Requests wait until no other instance can hold a lock that it lacks.";
+    public const string ClosedDetail = "The database has failed over or restarted, and not all instances have reached it again.";
 
     /// <summary>The term that the replica loaded from the unconfirmed run, or null.</summary>
     private Term? _loadedTerm;
-    private long _opensAtUs;
 
-    /// <summary>Whether the hosts have yet to confirm the database's run. Linearizable reads then wait too.</summary>
-    public bool AwaitsHosts => _loadedTerm is not null;
+    public bool IsClosed => _loadedTerm is not null;
 
-    public bool IsClosed => AwaitsHosts || replica.NowUs < _opensAtUs;
+    public void Close(Term loadedTerm) => _loadedTerm = loadedTerm;
 
-    public void AwaitHosts() => _loadedTerm = replica.Raft.Term;
-
-    public void OpenAfter(TimeSpan delay)
-    {
-        _loadedTerm = null;
-        _opensAtUs = Math.Max(_opensAtUs, replica.NowUs + (long)delay.TotalMicroseconds);
-    }
+    public void Open() => _loadedTerm = null;
 
     /// <summary>
     /// Returns whether a message must be dropped. A leader that was elected on the former run might not have noticed

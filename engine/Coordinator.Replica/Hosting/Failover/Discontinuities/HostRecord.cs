@@ -14,12 +14,6 @@ internal sealed record HostRecord(Guid Id, string Name, HostState State, Databas
     /// on that run.
     /// </summary>
     public TimeSpan FormerSessionsEnd { get; init; }
-
-    /// <summary>Returns whether the record is certainly from a run before the given one.</summary>
-    /// <remarks>Start times have no order, because a standby can start before the server that it replaces.</remarks>
-    public bool Precedes(DatabaseRun other) => Run.HasOtherTimelineThan(other)
-        ? Run.Timeline < other.Timeline
-        : other.HasReplaced(Run) && RenewedAt < TimeSpan.FromMicroseconds(other.Start);
 }
 
 /// <summary>The state of a <see cref="HostRecord"/>. The numbers are stored.</summary>
@@ -45,6 +39,12 @@ internal sealed record HostReading(DatabaseRun Run, TimeSpan DatabaseTime, IRead
 
     /// <summary>The records of the hosts that have neither confirmed the run nor stopped.</summary>
     public IEnumerable<HostRecord> Unconfirmed => Records.Where(record => record.State == HostState.Active && Run.HasReplaced(record.Run));
+
+    /// <summary>
+    /// Returns whether the marker directory of an exited host can confirm the run. A marker can lag by a second, which
+    /// is about as much as a promoted standby lacks.
+    /// </summary>
+    public bool CanConfirm(HostRecord record, long lastCount) => record.Count >= lastCount && !Run.HasOtherTimelineThan(record.Run);
 }
 
 /// <summary>The writes that follow a <see cref="HostReading"/>. They are valid only on the same server.</summary>

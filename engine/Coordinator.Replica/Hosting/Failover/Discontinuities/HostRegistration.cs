@@ -115,10 +115,10 @@ internal sealed class HostRegistration(Guid id, string name)
     /// <summary>Decides on the run of the latest reading.</summary>
     /// <param name="verified">The last run that the peer has verified.</param>
     /// <param name="isLossless">Whether the operator has declared that failovers never lose commits.</param>
-    public RunVerdict Decide(DatabaseRun verified, bool isLossless, TimeSpan now)
+    public RunVerdict Decide(VerifiedRun verified, bool isLossless, TimeSpan now)
     {
         DatabaseRun current = _roster.Latest!.Run;
-        if (isLossless || !current.HasReplaced(verified))
+        if (isLossless || !current.HasReplaced(verified.Run))
             return new RunVerdict(RunAction.Continue, current, []);
 
         string[] missing = _roster.FindUnconfirmed(verified);
@@ -130,15 +130,13 @@ internal sealed class HostRegistration(Guid id, string name)
     }
 
     /// <summary>Returns for how long a host that no record shows can still have sessions of a former run.</summary>
-    public TimeSpan GetCommandDelay(TimeSpan now) => _formerSessionsEnd > now ? _formerSessionsEnd - now : TimeSpan.Zero;
+    public TimeSpan GetGrantDelay(TimeSpan now) => _formerSessionsEnd > now ? _formerSessionsEnd - now : TimeSpan.Zero;
 
     /// <summary>Returns the new records of the hosts for which their marker directory answers.</summary>
     private static IEnumerable<HostRecord> ConfirmExitedHosts(HostReading reading) =>
         from record in reading.Unconfirmed
-        where reading.ExitedCounts.TryGetValue(record.Id, out long count) && record.Count >= count
-        // A marker can lag by a second, which is about as much as a promoted standby lacks.
-        where !reading.Run.HasOtherTimelineThan(record.Run)
-        select record with { State = HostState.Stopped, Run = reading.Run };
+        where reading.ExitedCounts.TryGetValue(record.Id, out long count) && reading.CanConfirm(record, count)
+        select record with { State = HostState.Stopped, Run = reading.Run, RenewedAt = reading.DatabaseTime };
 
     private static bool IsStored(HostActivation activation) => activation.StoredNumber == activation.Number;
 
@@ -165,7 +163,7 @@ internal sealed class HostRegistration(Guid id, string name)
 
         // An active record stays for a week after it has caused a recovery, so only those of the last run count.
         HostRecord? last = reading.Records.Where(record => reading.Run.HasReplaced(record.Run)).MaxBy(record => record.RenewedAt);
-        bool wasAnyHostActive = reading.Run.HasReplaced(_checked) || reading.Unconfirmed.Any(record => !record.Precedes(last!.Run));
+        bool wasAnyHostActive = reading.Run.HasReplaced(_checked) || reading.Unconfirmed.Any(record => !last!.Run.HasReplaced(record.Run));
         return wasAnyHostActive ? reading.DatabaseTime + FormerSessionTtl : TimeSpan.Zero;
     }
 

@@ -15,15 +15,15 @@ internal sealed class HostRoster
     {
         if (Latest is { } former && reading.Run.HasReplaced(former.Run))
         {
-            foreach (HostRecord record in former.Records.Where(record => record.State == HostState.Active && !former.Run.HasReplaced(record.Run)))
+            IEnumerable<HostRecord> active = former.Records.Where(record => record.State == HostState.Active && !former.Run.HasReplaced(record.Run));
+            foreach (HostRecord record in active.Where(record => reading.Run.HasReplaced(record.Run)))
                 _formerlyActive[record.Id] = record;
         }
 
         // A later record that is overdue proves nothing, because it can be from after this process lost contact.
         foreach (HostRecord record in reading.Records.Where(record => record.State != HostState.Overdue))
         {
-            // A marker directory can have confirmed the run with a record that is not the host's last one.
-            if (_formerlyActive.GetValueOrDefault(record.Id)?.Version < record.Version || !reading.Run.HasReplaced(record.Run))
+            if (_formerlyActive.TryGetValue(record.Id, out HostRecord? remembered) && Supersedes(record, remembered))
                 _formerlyActive.Remove(record.Id);
         }
 
@@ -32,9 +32,13 @@ internal sealed class HostRoster
 
     /// <summary>Returns the names of the hosts that have not confirmed the run of <see cref="Latest"/>.</summary>
     /// <param name="verified">The peer's run. An earlier wait or recovery has covered the runs before it.</param>
-    public string[] FindUnconfirmed(DatabaseRun verified) =>
+    public string[] FindUnconfirmed(VerifiedRun verified) =>
     [
-        .. _formerlyActive.Values.Concat(Latest!.Unconfirmed).Where(record => !record.Precedes(verified))
+        .. _formerlyActive.Values.Concat(Latest!.Unconfirmed).Where(record => !verified.Follows(record))
             .DistinctBy(record => record.Id).Select(record => record.Name).Order(StringComparer.Ordinal),
     ];
+
+    // A marker directory confirms a later run without raising the version.
+    private static bool Supersedes(HostRecord record, HostRecord remembered) => record.Version > remembered.Version
+        || (record.State == HostState.Stopped && record.Run.HasReplaced(remembered.Run) && record.RenewedAt > remembered.RenewedAt);
 }
