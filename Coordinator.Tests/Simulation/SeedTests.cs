@@ -104,8 +104,14 @@ public sealed class SeedTests
     [Trait("Category", "Slow")]
     public void Replicas_agree_on_the_archive_and_its_reads_are_exact_or_rejected()
     {
-        CoverageCounter total = RunAll(Scenario.ArchiveFrom + 8, 6);
-        Assert.DoesNotContain(0, CoverageCounter.OfArchive.Append(CoverageEvent.RolledBack).Select(happening => total[happening]));
+        CoverageEvent[] expected = [.. CoverageCounter.OfArchive, CoverageEvent.RolledBack];
+        CoverageCounter total = RunAll(Scenario.ArchiveFrom, 6);
+
+        // Only odd seeds have a small archive. Few of them read an evicted value, and code changes alter which do.
+        for (ulong seed = 15; seed < 100 && Array.Exists(expected, happening => total[happening] == 0); seed += 2)
+            total.Add(Run(Scenario.ArchiveFrom + seed));
+
+        Assert.DoesNotContain(0, expected.Select(happening => total[happening]));
     }
 
     [Fact]
