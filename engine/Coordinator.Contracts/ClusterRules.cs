@@ -75,6 +75,7 @@ internal static class ClusterRules
         or { Checked.Count: > ReportedChecksMax }
         or { Releases.Count: > ReportedChecksMax }
         or { InvalidOptions.Count: > ReportedChecksMax }
+        or { RejectedKeys.Count: > ReportedChecksMax }
         or { FeatureFlags.Count: > MaxReportedFlags }
         or { Flags.States.Count: > MaxReportedFlags };
 
@@ -88,6 +89,7 @@ internal static class ClusterRules
         report.Name,
         .. report.Labels,
         .. report.InvalidOptions,
+        .. report.RejectedKeys,
         .. report.FeatureFlags,
         report.Flags?.LaterListSource ?? "",
         .. report.Flags?.States.SelectMany(flag => new[] { flag.Id, flag.Source, flag.LaterSource, flag.EarlierOffSource }) ?? [],

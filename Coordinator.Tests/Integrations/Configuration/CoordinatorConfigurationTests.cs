@@ -412,16 +412,15 @@ public sealed class CoordinatorConfigurationTests(InProcessGroupFixture group) :
         await Stored.PutAsync("options/Shop/Items", "6");
         await UntilAsync(() => shop.CurrentValue.Items == 6);
         await Stored.PutAsync("options/Shop/Items", "6000");
-        await UntilAsync(() => Record.Exception(() => shop.CurrentValue) is OptionsValidationException);
         await Stored.PutAsync("options/FeatureManagement/Beta", "true");
         await UntilAsync(() => features.IsEnabledAsync("Beta").AsTask().Result);
+        Assert.Equal(6, shop.CurrentValue.Items);
         await Stored.PutAsync("options/Shop/Items", "7");
-        await UntilAsync(() => Record.Exception(() => shop.CurrentValue) is null);
-        Assert.Equal(7, shop.CurrentValue.Items);
+        await UntilAsync(() => shop.CurrentValue.Items == 7);
 
         // The provider logs to the application's logger factory, although .NET does not pass a logger to configuration
         // sources.
-        Assert.Contains(_log.Lines, line => line.Id == 4320);
+        Assert.Contains(_log.Lines, line => line.Id == 4314);
     }
 
     [Fact]

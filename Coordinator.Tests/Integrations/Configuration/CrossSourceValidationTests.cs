@@ -153,7 +153,7 @@ public sealed class CrossSourceValidationTests(InProcessGroupFixture group) : IC
     }
 
     [Fact]
-    public async Task A_drop_that_restores_invalid_settings_warns_and_the_instance_reports_its_options()
+    public async Task A_drop_that_restores_invalid_settings_warns_and_the_instance_reports_the_key()
     {
         IHost host = await BuildAsync();
         Assert.Equal(100, host.Services.GetRequiredService<IOptionsMonitor<RangeOptions>>().CurrentValue.Max);
@@ -167,7 +167,7 @@ public sealed class CrossSourceValidationTests(InProcessGroupFixture group) : IC
 
         Assert.True(rollout.IsDropped);
         Assert.StartsWith("The restored settings ", rollout.Check!.Warning, StringComparison.Ordinal);
-        while (!(await Unchecked.FindInstancesAsync(_app)).Any(same => same.InvalidOptions is [nameof(RangeOptions)]))
+        while (!(await Unchecked.FindInstancesAsync(_app)).Any(same => same.RejectedKeys.Contains($"{_app}api/Range/Max")))
             await Task.Delay(100, timeout.Token);
     }
 

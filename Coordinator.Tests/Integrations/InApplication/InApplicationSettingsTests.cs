@@ -1,5 +1,7 @@
+using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Peers.Storage;
+using Coordinator.Tests.Integrations.Configuration;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -34,6 +36,22 @@ public class InApplicationSettingsTests(PostgresServer server) : InApplicationTe
         IHost second = await StartAsync(next);
         await BecomesAsync(second, "CHF");
         await BecomesAsync(running, "CHF");
+    }
+
+    [Fact]
+    public async Task Running_and_starting_instances_use_the_last_valid_values()
+    {
+        CoordinatorConfiguration stored = Of(await StartAsync()).Configuration;
+        await stored.PutAsync("app/Store/Name", "first");
+        await stored.PutAsync("app/Job/Schedule", "0 2 * * *");
+
+        await GuardedApplication.AssertSurvivesInvalidValuesAsync(stored, "app/", add =>
+        {
+            HostApplicationBuilder builder = Builder();
+            builder.Configuration.AddCoordinator("app/");
+            add(builder);
+            return StartAsync(builder);
+        });
     }
 
     [Fact]

@@ -39,9 +39,10 @@ public sealed class ConsoleRolloutTests(ChromiumFixture chromium, InProcessGroup
         await Expect(page.Locator("pre.value")).ToHaveTextAsync("2O");
 
         await page.GotoAsync($"{group.Address}/#/releases");
-        await Expect(page.GetByText("invalid options: ShopOptions")).ToBeVisibleAsync();
+        await Expect(page.GetByText("invalid values, not in use: edit/Shop/Items")).ToBeVisibleAsync();
         await page.GotoAsync($"{group.Address}/#/");
-        await Expect(page.Locator(".verdict")).ToContainTextAsync("ShopOptions cannot be created on 1 instance");
+        await Expect(page.Locator(".verdict")).ToContainTextAsync("edit/Shop/Items has an invalid value, which is not in use on 1 instance");
+        Assert.Equal(5, application.Shop.Items);
         await page.CloseAsync();
     }
 

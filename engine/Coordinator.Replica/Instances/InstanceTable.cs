@@ -104,9 +104,9 @@ internal sealed class InstanceTable
         return response;
     }
 
-    /// <summary>Counts the running instances that fail to create options. Each source of an instance reports.</summary>
+    /// <summary>Counts the running instances that have invalid settings. Each source of an instance reports.</summary>
     internal int CountInvalid(long term, long nowMs) => term != _term ? 0 : _instances.Values
-        .Where(instance => instance.Report.InvalidOptions.Count > 0 && nowMs < instance.DueMs)
+        .Where(instance => instance.Report.InvalidOptions.Count + instance.Report.RejectedKeys.Count > 0 && nowMs < instance.DueMs)
         .CountBy(instance => (instance.Report.Name, instance.Report.Prefix))
         .GroupBy(source => source.Key.Name).Sum(sources => sources.Max(source => source.Value));
 
@@ -149,6 +149,7 @@ internal sealed class InstanceTable
         Revision = check.Length > 0 ? 0 : report.Revision,
         Releases = { report.Releases },
         InvalidOptions = { report.InvalidOptions },
+        RejectedKeys = { report.RejectedKeys },
         JoinsDrafts = report.JoinsDrafts,
         Checked = check.Length > 0 ? report.Checked.FirstOrDefault(one => one.Id == check) : null,
     };

@@ -46,6 +46,18 @@ internal static partial class ConfigurationProviderLogMessages
         "The setting \"{Key}\" uses its value from revision {Former} because its value at revision {Revision} is invalid")]
     public static partial void FormerUsed(ILogger log, string key, long former, long revision);
 
+    [LoggerMessage(4314, LogLevel.Error,
+        "The setting \"{Key}\" uses its value from revision {Former} because its latest change fails the application's validation. {Problem}")]
+    public static partial void InvalidValueReplaced(ILogger log, string key, long former, string problem);
+
+    // The exception's message is omitted, because it can quote a secret.
+    [LoggerMessage(4315, LogLevel.Warning,
+        "Validating the settings ended with {ExceptionType}, so the application might use an invalid value. Check for a slow options validator")]
+    public static partial void ValidationIncomplete(ILogger log, string exceptionType);
+
+    [LoggerMessage(4316, LogLevel.Warning, "The history of \"{Prefix}\" could not be searched for valid settings. {Reason}")]
+    public static partial void HistoryNotRead(ILogger log, string prefix, string reason);
+
     [LoggerMessage(4320, LogLevel.Error, "A configuration change handler of the application threw an exception")]
     public static partial void ListenerFailed(ILogger log, Exception fault);
 

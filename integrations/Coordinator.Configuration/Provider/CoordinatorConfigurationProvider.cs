@@ -43,6 +43,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private readonly InstanceRolloutDriver _rollouts;
     private readonly InstanceExitReporter _exit;
     private readonly ScopedSettingsView _view;
+    private readonly AcceptedSettings _accepted;
     private readonly FlagOverridePublisher _published;
     private readonly CancellationTokenSource _stopping = new();
 
@@ -81,8 +82,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _published = new FlagOverridePublisher(
             this, earlier, settings => Data = settings, OnReload, _rollouts.ConfigurationChanged, _rollouts.FlagReadFailures);
         _view = new ScopedSettingsView(() => (MergedSettings)Data);
+        _accepted = new AcceptedSettings(prefix, _view, _log, _published.Publish, _application.ReportAsync, OpenHistoryAsync);
         _host = new HostBuildObserver(
-            this, services => HostIntegrationServices.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this), Use,
+            this, services => HostIntegrationServices.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this).Guard.Add(_accepted), Use,
             e => ConfigurationProviderLogMessages.ReleasesNotRead(_log, prefix, e.Message));
     }
 
@@ -99,7 +101,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// <summary>The revision up to which all changes have been applied.</summary>
     public long Revision => Interlocked.Read(ref _revision);
 
-    public IEnumerable<string> Secrets => ((MergedSettings)Data).Secrets.Value.Concat(_table.FormerSecrets);
+    public IEnumerable<string> Secrets => ((MergedSettings)Data).Secrets.Value.Concat(_table.FormerSecrets).Concat(_accepted.OtherSecrets);
+
+    public IEnumerable<string> RejectedKeys => _accepted.RejectedKeys;
 
     /// <summary>
     /// Waits for the initial settings. Later calls do nothing, because the settings are kept up to date.
@@ -114,7 +118,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             long revision = Task.Run(StartAsync).GetAwaiter().GetResult();
             _rollouts.Applied(Revision, affectsFlags: false);
             _published.Follow();
-            _following = Task.Run(() => Task.WhenAll(FollowAsync(_own is { HasSeveralPeers: true } ? 0 : revision), FollowRolloutsAsync()));
+            _following = Task.Run(() => Task.WhenAll(
+                FollowAsync(_own is { HasSeveralPeers: true } ? 0 : revision), FollowRolloutsAsync(), _accepted.RetryAsync(_stopping.Token)));
             _exit.Watch();
             if (_own is null && revision > 0)
                 _rollouts.WaitUntilKnown();
@@ -198,7 +203,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             if (copy is not null)
                 Use(copy);
             bool isWhole = await TakeAsync(starting.Configuration, snapshot, timeout - Stopwatch.GetElapsedTime(began)).ConfigureAwait(false);
-            Renew(snapshot.Revision);
+            await PublishAsync(snapshot.Revision).ConfigureAwait(false);
             if (snapshot.Entries.Count == 0)
                 await LogNearbyPrefixesAsync(starting.Configuration).ConfigureAwait(false);
             return isWhole ? snapshot.Revision : 0;
@@ -227,6 +232,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         InApplicationClusterAccessor.Connect(_clientOptions, _own!.Open);
         return client;
     }
+
+    private async Task<CoordinatorClient> OpenHistoryAsync(TimeSpan timeout) => CreateStartupClient(
+        timeout, _own is null || InApplicationClusterAccessor.IsReplaced(_clientOptions) ? null : await _own.ReadStored(timeout).ConfigureAwait(false));
 
     /// <summary>Reads the file of locally cached settings.</summary>
     /// <returns>
@@ -281,6 +289,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _exit.Watch(built);
         if (built.Configuration is IConfigurationRoot root)
             _published.Follow(root);
+        built.Hook?.Guard.HostBuilt(host.Services, built.Hook);
         _rollouts.HostBuilt(built, _stopping.Token);
     }
 
@@ -289,7 +298,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         _clusterId = copy.ClusterId;
         _table.Replace(copy.Entries);
         _revision = copy.Revision;
-        _published.Publish(Merge());
+        StoredSettings cached = Describe(copy.Revision, keep: null);
+        _accepted.Accept(cached, _accepted.Cached = cached.Settings);
     }
 
     private async Task FollowRolloutsAsync()
@@ -482,7 +492,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         if (_rollouts.IsAhead(revision, isForOthersToo: _copy is not null))
             revision = await CatchUpAsync(revision).ConfigureAwait(false);
         await _rollouts.CatchUpAsync(revision, _stopping.Token).ConfigureAwait(false);
-        Renew(revision);
+        await PublishAsync(revision).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -509,19 +519,16 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         return revision;
     }
 
-    /// <summary>Publishes the settings atomically, so that a reader sees either the old or the new settings.</summary>
-    private void Renew(long revision)
+    /// <summary>Publishes the settings that pass the application's validation.</summary>
+    private async Task PublishAsync(long revision)
     {
+        (string clusterId, IReadOnlyList<ConfigEntry> rollouts) = (_clusterId, _rollouts.EntriesAt(revision));
+        await _accepted.OfferAsync(Describe(revision, entries => Keep(clusterId, revision, entries, rollouts))).ConfigureAwait(false);
         Interlocked.Exchange(ref _revision, revision);
-        _published.Publish(Merge());
-        Keep(revision);
     }
 
-    private MergedSettings Merge()
-    {
-        MergedSettings merged = _table.Merge();
-        return _rollouts.ChangesAt(_revision) is { Count: > 0 } rolledOut ? _table.MergeWith(rolledOut, out _) : merged;
-    }
+    private StoredSettings Describe(long revision, Action<IEnumerable<ConfigEntry>>? keep) =>
+        new(new CandidateSettings(_table.Copy(), _table.Merge()), revision, _rollouts.ChangesAt(revision), _table.OutdatedKeys, keep);
 
     bool IRolloutTarget.IsFromOtherCluster(ConfigSnapshot snapshot) =>
         _clusterId.Length > 0 && snapshot.ClusterId.Length > 0 && snapshot.ClusterId != _clusterId;
@@ -569,11 +576,11 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             await _application.ReportAsync().ConfigureAwait(false);
     }
 
-    private void Keep(long revision)
+    private void Keep(string clusterId, long revision, IEnumerable<ConfigEntry> entries, IReadOnlyList<ConfigEntry> rollouts)
     {
         try
         {
-            _copy?.Write(_clusterId, revision, _table.Entries, _rollouts.EntriesAt(revision));
+            _copy?.Write(clusterId, revision, entries, rollouts);
         }
         catch (IOException e)
         {

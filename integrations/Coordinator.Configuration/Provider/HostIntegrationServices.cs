@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 
@@ -17,8 +18,8 @@ internal sealed class HostIntegrationServices
     private int _nameCount;
     private volatile bool _hasBegun;
 
-    private HostIntegrationServices(IServiceCollection services, ScopedSettingsView view, IRolloutTarget source) =>
-        (Services, View, Source) = (services, view, source);
+    private HostIntegrationServices(IServiceCollection services, ScopedSettingsView view, IRolloutTarget source, InvalidSettingsGuard guard) =>
+        (Services, View, Source, Guard) = (services, view, source, guard);
 
     /// <summary>All service registrations of the host.</summary>
     public IServiceCollection Services { get; }
@@ -26,6 +27,9 @@ internal sealed class HostIntegrationServices
     public ScopedSettingsView View { get; }
 
     public IRolloutTarget Source { get; }
+
+    /// <summary>The guard that all providers of the host share.</summary>
+    public InvalidSettingsGuard Guard { get; }
 
     /// <summary>
     /// The types of the options that the application has failed to create since the settings last changed. The errors
@@ -38,10 +42,14 @@ internal sealed class HostIntegrationServices
 
     /// <summary>Adds a hook to a host's services.</summary>
     /// <param name="canary">The follower to notify of the host's start, or null if the instance has no labels.</param>
-    public static void AddTo(IServiceCollection services, ScopedSettingsView view, InstanceRolloutDriver? canary, IRolloutTarget source)
+    public static HostIntegrationServices AddTo(IServiceCollection services, ScopedSettingsView view, InstanceRolloutDriver? canary, IRolloutTarget source)
     {
-        HostIntegrationServices hook = new(services, view, source);
+        var first = services.FirstOrDefault(service => service.ServiceType == typeof(HostIntegrationServices))?.ImplementationInstance
+            as HostIntegrationServices;
+        HostIntegrationServices hook = new(services, view, source, first?.Guard ?? new InvalidSettingsGuard());
         services.AddSingleton(hook);
+        if (first is null)
+            services.Configure<HealthCheckServiceOptions>(health => health.Registrations.Add(new SettingsHealthCheck(hook).Registration));
         for (int i = 0; i < services.Count; i++)
         {
             if (services[i] is { IsKeyedService: false } service && service.ImplementationType == typeof(OptionsFactory<>))
@@ -51,6 +59,7 @@ internal sealed class HostIntegrationServices
         // options and starts the application's services.
         if (canary is not null)
             services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(_ => hook.Begin(canary)));
+        return hook;
     }
 
     /// <summary>Finds the hook of a provider.</summary>
@@ -77,13 +86,25 @@ internal sealed class HostIntegrationServices
     /// </summary>
     private sealed class ConsistentOptionsFactory<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(
         IEnumerable<IConfigureOptions<T>> setups, IEnumerable<IPostConfigureOptions<T>> postConfigures, IEnumerable<IValidateOptions<T>> validations,
-        IEnumerable<HostIntegrationServices> hooks) : IOptionsFactory<T>
+        IEnumerable<HostIntegrationServices> hooks, IServiceProvider services) : IOptionsFactory<T>
         where T : class
     {
         private readonly OptionsFactory<T> _factory = new(setups, postConfigures, validations);
         private readonly HostIntegrationServices[] _hooks = hooks as HostIntegrationServices[] ?? [.. hooks];
 
-        public T Create(string name) => Create(name, next: 0);
+        public T Create(string name)
+        {
+            try
+            {
+                return Create(name, next: 0);
+            }
+            catch (Exception) when (_hooks is [{ } hook, ..])
+            {
+                if (!hook.Guard.TryRecoverDuringBuild(services, hook, typeof(T)))
+                    throw;
+                return Create(name, next: 0);
+            }
+        }
 
         private T Create(string name, int next)
         {

@@ -39,6 +39,10 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log, ExpandedDoc
     /// </summary>
     public IReadOnlyList<ConfigEntry> Broken => [.. _entries.Values.Where(IsBroken)];
 
+    /// <summary>The keys that use a previous value, because their latest value cannot be parsed.</summary>
+    public IReadOnlyList<string> OutdatedKeys =>
+        [.. _used.Where(used => !IsSame(used.Value.Entry, _entries[used.Key])).Select(used => used.Key)];
+
     /// <summary>The modify revision of each stored key, even if its value is invalid.</summary>
     public IReadOnlyList<(string Key, long Revision)> Revisions => [.. _entries.Values.Select(entry => (entry.Key, entry.ModifyRevision))];
 
@@ -206,6 +210,26 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log, ExpandedDoc
         return copy;
     }
 
+    /// <summary>Returns the entry that supplies a key's settings, or null if the key has none.</summary>
+    public ConfigEntry? FindUsed(string key) => _used.GetValueOrDefault(key)?.Entry;
+
+    /// <summary>Returns the keys whose settings come from different entries in two indexes.</summary>
+    public IEnumerable<string> KeysDifferentFrom(SettingsByKeyIndex other) => _used
+        .Where(used => other.FindUsed(used.Key) is not { } theirs || !IsSame(used.Value.Entry, theirs)).Select(used => used.Key)
+        .Concat(other._used.Keys.Where(key => !_used.ContainsKey(key)));
+
+    /// <summary>Takes a key's parsed value, or its absence, from another index.</summary>
+    public void TakeFrom(SettingsByKeyIndex other, string key)
+    {
+        if (other._used.TryGetValue(key, out Used? used))
+        {
+            (_entries[key], _used[key]) = (used.Entry, used);
+            return;
+        }
+        _entries.Remove(key);
+        _used.Remove(key);
+    }
+
     private static MergedSettings MergeWithoutFalseKeys(Used[] all, string prefix)
     {
         Dictionary<string, Used> kept = all.Where(used => !IsFalse(used.Entry)).ToDictionary(used => used.Entry.Key, StringComparer.Ordinal);
@@ -235,9 +259,9 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log, ExpandedDoc
     private bool IsBroken(ConfigEntry entry) => !_used.TryGetValue(entry.Key, out Used? used) || used.IsDoubtful;
 
     // Compare the values too, because a restored cluster may have assigned the same revision to a different value.
-    private static bool IsSame(ConfigEntry known, ConfigEntry entry) =>
-        known.ModifyRevision == entry.ModifyRevision && known.ContentType == entry.ContentType && known.IsSecret == entry.IsSecret
-        && known.Value.Span.SequenceEqual(entry.Value.Span);
+    private static bool IsSame(ConfigEntry known, ConfigEntry entry) => ReferenceEquals(known, entry)
+        || (known.ModifyRevision == entry.ModifyRevision && known.ContentType == entry.ContentType && known.IsSecret == entry.IsSecret
+        && known.Value.Span.SequenceEqual(entry.Value.Span));
 
     /// <summary>The setting in use for a key.</summary>
     /// <param name="Entry">The entry that the setting was read from, which is the current or a previous value.</param>

@@ -23,4 +23,7 @@ internal sealed record SettingsInstances(int Count, IReadOnlyList<string> Names,
 
     /// <summary>Gets the options types that the instances have failed to create from their current settings.</summary>
     public IReadOnlyList<string> InvalidOptions { get; init; } = [];
+
+    /// <summary>Gets the keys whose stored values are invalid. The instances do not use those values.</summary>
+    public IReadOnlyList<string> RejectedKeys { get; init; } = [];
 }

@@ -139,6 +139,7 @@ public static class SettingsReleaseExtensions
                 Releases = [.. same.Releases.Where(rollout => rollout.Problem.Length == 0).Select(rollout => rollout.Id)],
                 Problem = same.Releases.FirstOrDefault(rollout => rollout.Problem.Length > 0)?.Problem,
                 InvalidOptions = [.. same.InvalidOptions],
+                RejectedKeys = [.. same.RejectedKeys],
             }),
         ];
     }

@@ -201,6 +201,12 @@ internal static class RolloutCommands
                 await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(
                     $"coordctl: invalid options on {new ReleaseInstances(same.Count, same.Names, "")}: {string.Join(", ", same.InvalidOptions)}."));
             }
+            foreach (SettingsInstances same in found.Where(same => same.RejectedKeys.Count > 0))
+            {
+                await Console.Error.WriteLineAsync(CommandOutputWriter.Printable(
+                    $"coordctl: invalid values are not in use on {new ReleaseInstances(same.Count, same.Names, "")}: {string.Join(", ", same.RejectedKeys)}. "
+                    + "The application's log has the errors."));
+            }
             CommandOutputWriter.WriteTable(["instances", "follow", "labels", "revision", "rollout", "examples"], found.Select(same => (IReadOnlyList<string>)
             [
                 $"{same.Count}", same.Prefix, string.Join(", ", same.Labels), $"{same.Revision}",

@@ -89,10 +89,13 @@ const detail = (href, name, text) => h('li', null, h('a', { class: 'name', href,
 
 const invalidDetails = invalid =>
   invalid
-    .slice(0, SHOWN)
-    .map(({ prefix, count, invalidOptions }) =>
-      detail(link('releases'), invalidOptions.join(', '), `cannot be created on ${plural(count, 'instance')} with the prefix "${prefix}".`),
-    );
+    .flatMap(({ prefix, count, invalidOptions, rejectedKeys = [] }) => [
+      invalidOptions &&
+        detail(link('releases'), invalidOptions.join(', '), `cannot be created on ${plural(count, 'instance')} with the prefix "${prefix}".`),
+      ...rejectedKeys.map(key => detail(link('key', key), key, `has an invalid value, which is not in use on ${plural(count, 'instance')}.`)),
+    ])
+    .filter(Boolean)
+    .slice(0, SHOWN);
 
 function jobDetails(summary) {
   if (!summary) return [];

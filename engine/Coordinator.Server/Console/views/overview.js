@@ -65,7 +65,7 @@ export function overviewView({ redraw }) {
 async function loadInvalidInstances(signal) {
   const places = await placesFor(['read'], 'config', '');
   const pages = await Promise.all(places.map(async ({ prefix }) => (await call('GET', 'v1/instances', { query: { prefix }, signal })).json()));
-  return pages.flatMap(page => page.instances).filter(same => same.invalidOptions);
+  return pages.flatMap(page => page.instances).filter(same => same.invalidOptions || same.rejectedKeys);
 }
 
 function warningNotes(status, waits) {

@@ -73,6 +73,7 @@ export function rolloutsView({ redraw, refresh }) {
             [
               h('a', { class: 'name', href: link('config', same.prefix) }, wrapped(same.prefix || 'all settings')),
               same.invalidOptions && below(h('span', { class: 'state bad' }, `invalid options: ${same.invalidOptions.join(', ')}`)),
+              same.rejectedKeys && below(h('span', { class: 'state warn' }, `invalid values, not in use: ${same.rejectedKeys.join(', ')}`)),
             ],
             number(same.count),
             same.labels.join(', '),

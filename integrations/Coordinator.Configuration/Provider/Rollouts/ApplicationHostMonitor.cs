@@ -47,19 +47,18 @@ internal sealed class ApplicationHostMonitor(IHost host, HostIntegrationServices
         : HostLifetimePhase.Built;
 
     /// <summary>Whether the host's services have been disposed.</summary>
-    public bool IsDisposed
+    public bool IsDisposed => AreDisposed(host.Services);
+
+    public static bool AreDisposed(IServiceProvider services)
     {
-        get
+        try
         {
-            try
-            {
-                host.Services.GetService<IHostApplicationLifetime>();
-                return false;
-            }
-            catch (ObjectDisposedException)
-            {
-                return true;
-            }
+            services.GetService<IHostApplicationLifetime>();
+            return false;
+        }
+        catch (ObjectDisposedException)
+        {
+            return true;
         }
     }
 

@@ -26,6 +26,10 @@ internal sealed class ConfigurationSourcePreview
         Unreadable = unreadable;
     }
 
+    /// <summary>Creates a preview of given settings, without a change.</summary>
+    public ConfigurationSourcePreview(string prefix, ScopedSettingsView view, MergedSettings settings) =>
+        (_prefix, View, Before, After, _changes, _revisions) = (prefix, view, settings, settings, [], []);
+
     public ScopedSettingsView View { get; }
 
     public MergedSettings Before { get; }

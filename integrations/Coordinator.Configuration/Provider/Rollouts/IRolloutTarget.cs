@@ -13,6 +13,9 @@ internal interface IRolloutTarget : ISecretSource
     /// <summary>The revision up to which all changes have been applied.</summary>
     long Revision { get; }
 
+    /// <summary>The keys whose stored values the application does not use, because they are invalid.</summary>
+    IEnumerable<string> RejectedKeys { get; }
+
     /// <summary>Returns whether the snapshot is from a different cluster than the application's settings.</summary>
     bool IsFromOtherCluster(ConfigSnapshot snapshot);
 

@@ -222,6 +222,7 @@ internal sealed class InstanceRolloutDriver
         (report.Instance, report.Name) = (_instance, _name);
         report.InvalidOptions.AddRange(
             (Hosts.Current?.Hook?.InvalidOptions ?? []).Where(name => ResourceName.LabelProblem(name) is null).Take(ClusterRules.ReportedChecksMax));
+        report.RejectedKeys.AddRange(_settings.RejectedKeys.Where(key => ResourceName.LabelProblem(key) is null).Take(ClusterRules.ReportedChecksMax));
         _flags.AddTo(report, Hosts.Current);
         return report;
     }

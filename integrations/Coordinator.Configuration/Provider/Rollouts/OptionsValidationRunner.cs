@@ -6,7 +6,8 @@ namespace Coordinator.Configuration.Provider;
 
 /// <summary>A validation error of one options instance.</summary>
 /// <param name="ReadsSettings">False for unbound options, such as the unused default of named options.</param>
-internal sealed record OptionsProblem(string Option, string Problem, bool ReadsSettings = true);
+/// <param name="IsDroppedItem">Whether the options can still be created, without an item of a collection.</param>
+internal sealed record OptionsProblem(string Option, string Problem, bool ReadsSettings = true, bool IsDroppedItem = false);
 
 /// <summary>
 /// Binds and validates new instances of the application's options, under all known names, with a given version of the
@@ -19,27 +20,35 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
     private readonly ServiceDescriptor[] _registered = [.. hook.Services.Where(OptionsSandbox.Needs)];
     private readonly Type[] _types = [.. hook.Services.Select(service => OptionsOf(service.ServiceType)).OfType<Type>().Distinct()];
 
+    /// <summary>Returns the name of an options instance in its problems.</summary>
+    public static string NameOf(Type type, string name) => name.Length == 0 ? type.Name : $"{type.Name} \"{name}\"";
+
     /// <summary>Returns the validation problems, each with the name of its options.</summary>
+    /// <param name="selection">The options to validate, or null for all.</param>
     public async Task<IReadOnlyList<OptionsProblem>> FindProblemsAsync(
-        IReadOnlyList<ConfigurationSourcePreview> sources, Func<ConfigurationSourcePreview, MergedSettings> version)
+        IReadOnlyList<ConfigurationSourcePreview> sources, Func<ConfigurationSourcePreview, MergedSettings> version,
+        OptionsReadIndex.Selection? selection = null)
     {
         List<OptionsProblem> problems = [];
         AsyncServiceScope scope = services.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
-            foreach (Type type in _types)
+            foreach (Type type in _types.Where(type => selection?.IncludesAny(type, hook.NamesOf(type)) != false))
             {
                 var probe = (Probe)Activator.CreateInstance(typeof(Probe<>).MakeGenericType(type))!;
                 SortedSet<string> names = new(hook.NamesOf(type), StringComparer.Ordinal) { Options.DefaultName };
                 Record(type.Name, Run(sandbox => names.UnionWith(probe.FindNames(sandbox))), (_, _) => false);
-                foreach (string name in names)
-                    Check(name.Length == 0 ? type.Name : $"{type.Name} \"{name}\"", sandbox => probe.Create(sandbox, name), probe.HasValidator(name));
+                foreach (string name in names.Where(name => selection?.Includes(type, name) != false))
+                {
+                    Binding binding = Check(NameOf(type, name), sandbox => probe.Create(sandbox, name), probe.HasValidator(name));
+                    selection?.AddReads(type, name, binding.Reads.SelectMany(reads => reads.Paths));
+                }
             }
         }
 
         return problems;
 
-        void Check(string option, Action<OptionsSandbox> create, bool hasValidator)
+        Binding Check(string option, Action<OptionsSandbox> create, bool hasValidator)
         {
             Binding binding = Run(create);
             HashSet<string> dropped = new(StringComparer.OrdinalIgnoreCase);
@@ -51,10 +60,12 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
 
                 string item = ItemOf(path);
                 dropped.Add(item);
-                problems.Add(new(option, $"The item at {item} would be dropped. {(error is null ? "It must be an object or a list." : MessageOf(error))}"));
+                string reason = error is null ? "It must be an object or a list." : MessageOf(error);
+                problems.Add(new(option, $"The item at {item} would be dropped. {reason}", IsDroppedItem: true));
             }
 
             Record(option, binding, (source, path) => hasValidator && IsValidated(source, path));
+            return binding;
 
             bool IsValidated(ConfigurationSourcePreview source, string path)
             {

@@ -186,7 +186,7 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
     private static InstanceSettingsReportJson ToJson(InstanceSummary same) => new(
         same.Count, same.Names, same.Prefix, same.Labels, same.Revision,
         same.Releases.Select(rollout => new InstanceRolloutJson(rollout.Id, rollout.OnTrial, JsonValueFormatter.OmitEmpty(rollout.Problem))),
-        same.InvalidOptions.Count > 0 ? same.InvalidOptions : null);
+        same.InvalidOptions.Count > 0 ? same.InvalidOptions : null, same.RejectedKeys.Count > 0 ? same.RejectedKeys : null);
 }
 
 [OpenApiSchemaName("ReleaseList")]
@@ -207,7 +207,7 @@ internal sealed record InstanceListJson(IEnumerable<InstanceSettingsReportJson> 
 [OpenApiSchemaName("Instance")]
 internal sealed record InstanceSettingsReportJson(
     int Count, IEnumerable<string> Names, string Prefix, IEnumerable<string> Labels, long Revision, IEnumerable<InstanceRolloutJson> Releases,
-    IEnumerable<string>? InvalidOptions);
+    IEnumerable<string>? InvalidOptions, IEnumerable<string>? RejectedKeys);
 
 [OpenApiSchemaName("InstanceRelease")]
 internal sealed record InstanceRolloutJson(string Id, bool OnTrial, string? Problem);
