@@ -114,6 +114,53 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
         await Expect(page.Locator("main")).ToContainTextAsync("There are no access tokens.");
     }
 
+    [ChromiumFact]
+    public async Task A_time_range_includes_the_changes_of_its_last_minute()
+    {
+        await PutAsync("blue", hoursAgo: 2);
+        await PutAsync("red", hoursAgo: 1);
+        string minute = Shown(hoursAgo: 2)[..16];
+
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/history/app%2F"));
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(2);
+        await page.Locator("input[name=to]").FillAsync(minute.Replace(' ', 'T'));
+        await page.GetByRole(AriaRole.Button, new() { Name = "Show" }).ClickAsync();
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(1);
+        await Expect(page.Locator("tbody tr")).ToContainTextAsync("blue");
+
+        await GoAsync(page, "#/log");
+        await Expect(page.Locator(".action")).ToHaveCountAsync(2);
+        await page.GetByLabel("To", new() { Exact = true }).FillAsync(minute);
+        await page.GetByRole(AriaRole.Button, new() { Name = "Show" }).ClickAsync();
+        await Expect(page.Locator(".action")).ToHaveCountAsync(1);
+    }
+
+    [ChromiumFact]
+    public async Task The_audit_log_shows_older_records_on_request()
+    {
+        for (int i = 0; i < 250; i++)
+            await PutAsync($"{i}", hoursAgo: 1);
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/log"));
+        ILocator more = page.GetByRole(AriaRole.Button, new() { Name = "Show more" });
+        await Expect(page.Locator(".action")).ToHaveCountAsync(200);
+
+        await more.ClickAsync();
+
+        await Expect(page.Locator(".action")).ToHaveCountAsync(250);
+        await Expect(more).ToHaveCountAsync(0);
+    }
+
+    [ChromiumFact]
+    public async Task Without_a_policy_the_policy_page_says_that_every_client_can_administer()
+    {
+        Assert.Null((await _silo.SendAsync("POST", "/v1/access/tokens", """{"identity":"anyone"}""")).Code);
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/access"));
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "Policy", Exact = true }).ClickAsync();
+
+        await Expect(page.Locator(".answer")).ToContainTextAsync("has all permissions, including \"administer\".");
+    }
+
     /// <summary>Creates a lock that was acquired three hours ago and released by force two hours ago.</summary>
     private async Task HoldAndForceAsync()
     {

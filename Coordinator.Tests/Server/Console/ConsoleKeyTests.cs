@@ -212,6 +212,35 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         await Expect(page.Locator("pre.value")).ToHaveTextAsync("11");
     }
 
+    [ChromiumFact]
+    public async Task An_unsaved_password_is_not_written_to_the_storage_of_the_browser()
+    {
+        await PutAsync("app/Db", "Host=db");
+        IPage page = await OpenAsync("app/Db");
+        await Button(page, "Edit").ClickAsync();
+
+        await page.GetByLabel("Value").FillAsync("Host=db;Password=hunter2");
+
+        string stored = await page.EvaluateAsync<string>("() => JSON.stringify([{ ...sessionStorage }, { ...localStorage }])");
+        Assert.DoesNotContain("hunter2", stored, StringComparison.Ordinal);
+    }
+
+    [ChromiumFact]
+    public async Task A_later_value_of_a_revealed_secret_is_hidden_again()
+    {
+        await PutAsync("app/Db", "Password=hunter1");
+        IPage page = await OpenAsync("app/Db");
+        await Button(page, "Reveal").ClickAsync();
+        await Expect(page.Locator("pre.value")).ToHaveTextAsync("Password=hunter1");
+
+        await PutAsync("app/Db", "Password=hunter2");
+
+        await Expect(page.Locator(".facts")).ToContainTextAsync("Version2");
+        Assert.DoesNotContain("hunter2", await page.ContentAsync(), StringComparison.Ordinal);
+        await Button(page, "Reveal").ClickAsync();
+        await Expect(page.Locator("pre.value")).ToHaveTextAsync("Password=hunter2");
+    }
+
     private static async Task<ILocator> CompareAsync(IPage page, long revision)
     {
         await Button(page, "Roll back…").ClickAsync();

@@ -46,6 +46,18 @@ export function readMoment(text) {
   return Number.isNaN(at.getTime()) || at > Date.now() ? null : at;
 }
 
+/**
+ * Returns the last millisecond of the day, minute or second that a user has entered, so that a range includes its end.
+ * @param start the time that `text` was parsed to
+ */
+export function endOf(start, text) {
+  const end = new Date(start);
+  if (!text.includes(':')) end.setHours(23, 59, 59, 999);
+  else if (!/\d:\d\d:\d\d/.test(text)) end.setSeconds(59, 999);
+  else end.setMilliseconds(999);
+  return end;
+}
+
 /** Formats the local time of day, to the second. */
 export const timeOf = time => new Date(time).toLocaleTimeString('en-GB');
 

@@ -11,17 +11,20 @@ import { index, wrapped } from './words.js';
 const ACTIONS = ['rollback', 'start-rollout', 'publish-rollout', 'drop-rollout'];
 
 const PAGE = 500;
-const RECORDS_MAX = 10000;
+
+/** Limits the records that are read, because many of them can be hidden or belong to one action. */
+const RECORDS_PER_ROW_MAX = 50;
+
 const KEYS_SHOWN = 5;
 
-/** Returns the newest changes. An action has the records of its keys in `keys`. */
+/** Returns the newest changes as `items`, and whether there are `more`. An action has the records of its keys in `keys`. */
 export async function loadChanges(query, wanted, signal, showsPartitions) {
   const entries = new Map();
   let after,
     count = 0,
     more = true;
   // An action is the oldest record of its log entry, so read past the last entry that is shown.
-  while (more && entries.size <= wanted && count < RECORDS_MAX) {
+  while (more && entries.size <= wanted && count < wanted * RECORDS_PER_ROW_MAX) {
     const page = await read('v1/audit', { ...query, order: 'newest', limit: PAGE, after }, signal);
     const shown = page.changes.filter(({ action, name }) => showsPartitions || !(['put', 'delete'].includes(action) && isPartitionRecord(name)));
     for (const record of shown) (entries.get(record.index) ?? entries.set(record.index, []).get(record.index)).push(record);
@@ -29,7 +32,8 @@ export async function loadChanges(query, wanted, signal, showsPartitions) {
     count += page.changes.length;
     more = page.more;
   }
-  return [...entries.values()].flatMap(fold).slice(0, wanted);
+  const rows = [...entries.values()].flatMap(fold);
+  return { items: rows.slice(0, wanted), more: more || rows.length > wanted };
 }
 
 /** The records that precede the action belong to sessions that expired in the same log entry. */

@@ -2,6 +2,7 @@
 
 import { read, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
+import { endOf } from '../lib/format.js';
 import { may, mayAdminister, mayChangeCluster } from '../lib/rights.js';
 import { go, link } from '../lib/router.js';
 import { ask } from '../parts/dialog.js';
@@ -44,7 +45,8 @@ export function historyView({ parts: [name = ''], query, redraw, refresh }) {
     title: `History of ${name || 'all keys'}`,
     everyMs: 10000,
     async load(signal) {
-      const range = { [isKey ? 'key' : 'prefix']: name, from: timeOf(query.from), to: timeOf(query.to), limit: PAGE };
+      const [from, to] = [query.from, query.to].map(timeOf);
+      const range = { [isKey ? 'key' : 'prefix']: name, from: from?.toISOString(), to: to && endOf(to, query.to).toISOString(), limit: PAGE };
       const changes = [];
       let page = { more: true };
       for (let i = 0; i < pages && page.more; i++) {
@@ -89,7 +91,7 @@ export function historyView({ parts: [name = ''], query, redraw, refresh }) {
 
 const quiet = text => h('span', { class: 'quiet' }, text);
 
-const timeOf = text => (text && !Number.isNaN(Date.parse(text)) ? new Date(text).toISOString() : undefined);
+const timeOf = text => (text && !Number.isNaN(Date.parse(text)) ? new Date(text) : undefined);
 
 function describe({ entry, previous, deleted }) {
   if (!entry && !deleted) return quiet('no longer retained');

@@ -20,7 +20,7 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
   let editor = null,
     history = null,
     earlierShown = 0,
-    isShown = false,
+    revealedRevision = null,
     warning = null,
     wantsEditor = query.edit === 'true',
     draft = draftOf(key);
@@ -83,6 +83,8 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
           h('div', { class: 'actions' }, button('Create key', () => edit(null), { lacks: denied }), allChanges),
         ];
       }
+      // Revealing one value does not reveal the values that replace it.
+      const isShown = entry.modifyRevision === revealedRevision;
       return [
         warning && note('warn', warning),
         facts([
@@ -94,7 +96,7 @@ export function keyView({ parts: [key], query, redraw, refresh }) {
           ['Bound to', entry.session && sessionLink(entry.session)],
         ]),
         value(entry, isShown, () => {
-          isShown = true;
+          revealedRevision = entry.modifyRevision;
           redraw();
         }),
         h(

@@ -2,14 +2,14 @@
 
 import { read } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { callerName, duration, moment, number, readMoment } from '../lib/format.js';
+import { callerName, duration, endOf, moment, number, readMoment } from '../lib/format.js';
 import { mayAdminister, maySeeAll, maySeeSome, placesFor } from '../lib/rights.js';
 import { go, link } from '../lib/router.js';
 import { loadTail } from '../lib/tail.js';
 import { loadChanges, revisionOf, subjectOf, versionsOf } from '../parts/audit.js';
 import { groupPicker, groupsToAsk, loadGroups } from '../parts/groups.js';
 import { pastHoldings, who } from '../parts/past.js';
-import { table } from '../parts/table.js';
+import { showMore, table } from '../parts/table.js';
 import { button, index, kindTag, lacks, note, resourceLink, when, wrapped } from '../parts/words.js';
 
 const SHOWN = 200;
@@ -27,7 +27,7 @@ const LISTS = {
     title: 'Changes',
     lacks: () => lacks(mayAdminister(), 'administer'),
     hasTimes: true,
-    load: (query, signal, showsPartitions) => loadChanges(query, SHOWN, signal, showsPartitions),
+    loadPages: (query, signal, pages, showsPartitions) => loadChanges(query, pages * SHOWN, signal, showsPartitions),
     columns: ['Time', 'Caller', 'Action', 'Name', 'Version', '#Revision'],
     row: change => ({
       key: `${change.group} ${change.number}`,
@@ -93,8 +93,9 @@ async function loadPast(query, signal) {
   return pages.flatMap(page => page.holdings).sort((one, other) => other.number - one.number);
 }
 
-export function logView({ parts: [name], query, redraw }) {
-  let problem = null;
+export function logView({ parts: [name], query, redraw, refresh }) {
+  let problem = null,
+    pages = 1;
   // Default to the first permitted list. Until the permissions are known, the server rejects a list that is not
   // permitted.
   const chosen = () => (LISTS[name] ? name : (Object.keys(LISTS).find(key => !LISTS[key].lacks()) ?? 'changes'));
@@ -102,7 +103,7 @@ export function logView({ parts: [name], query, redraw }) {
     const [since, until] = [from, to].map(text => (text ? readMoment(text) : undefined));
     problem = since === null || until === null ? 'Enter a past time, such as 14:00 or 2026-12-20 14:00.' : null;
     if (problem) redraw();
-    else go(link('log', chosen(), { ...query, from: since?.toISOString(), to: until?.toISOString() }));
+    else go(link('log', chosen(), { ...query, from: since?.toISOString(), to: until && endOf(until, to).toISOString() }));
   };
   return {
     get title() {
@@ -117,15 +118,19 @@ export function logView({ parts: [name], query, redraw }) {
       const key = chosen();
       const list = LISTS[key];
       const times = list.hasTimes ? { from: query.from, to: query.to } : {};
-      const items = await Promise.all(
-        (list.isOfSilo ? [undefined] : groupsToAsk(groups, query.group)).map(async group =>
-          (await list.load({ group, ...times }, signal, query.partitions === 'true')).map(item => ({ ...item, group })),
-        ),
+      const found = await Promise.all(
+        (list.isOfSilo ? [undefined] : groupsToAsk(groups, query.group)).map(async group => {
+          const { items, more } = list.loadPages
+            ? await list.loadPages({ group, ...times }, signal, pages, query.partitions === 'true')
+            : { items: await list.load({ group, ...times }, signal) };
+          return { items: items.map(item => ({ ...item, group })), more };
+        }),
       );
-      return { key, groups, items: items.length === 1 ? items[0] : items.flat().sort(byTime) };
+      const items = found.flatMap(one => one.items);
+      return { key, groups, items: found.length === 1 ? items : items.sort(byTime), more: found.some(one => one.more) };
     },
     drawFailed: () => tabs(chosen()),
-    draw: ({ key: shown, groups, items }) => {
+    draw: ({ key: shown, groups, items, more }) => {
       const list = LISTS[shown];
       return [
         tabs(shown),
@@ -134,6 +139,11 @@ export function logView({ parts: [name], query, redraw }) {
         shown === 'changes' && partitionFilter(query),
         problem && note('bad', problem),
         list.row ? rowsOf(list, items, groups) : pastHoldings(items, false, 'No holders were recorded for this period.'),
+        more &&
+          showMore(() => {
+            pages++;
+            refresh();
+          }),
       ];
     },
   };

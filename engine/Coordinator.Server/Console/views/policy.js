@@ -47,7 +47,8 @@ export function policyView({ redraw, refresh }) {
         { class: 'answer' },
         policy.enabled
           ? `Version ${policy.version} is active.`
-          : 'No policy is enabled. Every client that the servers accept has all permissions except "administer".',
+          : 'No policy is enabled. Every client that the servers accept has all permissions, including "administer". ' +
+              'Only a server with RequireAuthentication and an operator reserves "administer" for that operator.',
       ),
       state.done && note('good', state.done),
       h(
