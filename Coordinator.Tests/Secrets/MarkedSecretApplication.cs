@@ -72,6 +72,11 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
             .AddPolicy("auditor", policy => policy.RequireAssertion(context => ((HttpContext)context.Resource!).Request.Headers.ContainsKey(AuditorHeader)));
         _app = builder.Build();
         _vault = _app.Services.GetRequiredService<IOptionsMonitor<VaultOptions>>();
+        _vault.OnChange(vault =>
+        {
+            if (vault.FailsHandler)
+                throw new InvalidOperationException($"Cannot switch to {vault.Db}.");
+        });
         _app.MapCoordinator().AllowAnonymous();
         _app.MapCoordinator(readPolicy: "everyone", writePolicy: "operator", "/readers", secretsPolicy: "auditor");
     }
@@ -145,6 +150,8 @@ internal sealed class MarkedSecretApplication : IAsyncDisposable, ILoggerProvide
         public string? Db { get; set; }
 
         public bool Fails { get; set; }
+
+        public bool FailsHandler { get; set; }
     }
 
     private sealed class FailingJob(IConfiguration settings) : ScheduledJob

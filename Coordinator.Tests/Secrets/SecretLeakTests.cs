@@ -227,7 +227,8 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
             Search("rejected rollout", rejection.ToString());
             return rejection.Message.Contains("Cannot use", StringComparison.Ordinal);
         });
-        await WriteUntilLoggedAsync("app/vault/Fails", "true", "change handler of the application threw");
+        await WriteUntilLoggedAsync("app/vault/Fails", "true", "\"app/vault/Fails\" is ignored");
+        await WriteUntilLoggedAsync("app/vault/FailsHandler", "true", "change handler of the application threw");
         await WriteUntilLoggedAsync("app/vault/Json", $$"""{"Tls": tru, "Db": "{{Marker}}"}""", "invalid JSON literal");
 
         async Task WriteUntilLoggedAsync(string key, string value, string logged)

@@ -12,7 +12,7 @@ using Microsoft.Extensions.Options;
 
 namespace Coordinator.Tests.Integrations.Configuration;
 
-/// <summary>Tests that running and starting applications keep working after a plain write of an invalid value.</summary>
+/// <summary>Tests that applications keep working and start after a plain write of an invalid value.</summary>
 [Trait("Category", "Slow")]
 public sealed class InvalidValueTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>, IAsyncLifetime
 {

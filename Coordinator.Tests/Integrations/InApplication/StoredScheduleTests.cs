@@ -12,7 +12,7 @@ namespace Coordinator.Tests.Integrations.InApplication;
 [Trait("Category", "Slow")]
 public sealed class StoredScheduleTests(PostgresServer server) : InApplicationTest(server)
 {
-    private const int ChangeRejected = 4242;
+    private const int ChangeRejected = 4314;
     private const int Suspended = 4291;
 
     [Fact]

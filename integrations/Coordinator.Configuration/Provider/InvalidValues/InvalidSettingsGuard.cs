@@ -28,7 +28,7 @@ internal sealed class InvalidSettingsGuard
     /// <summary>Adds a source while the host's services are being registered.</summary>
     public void Add(AcceptedSettings source) => _sources.Add(source);
 
-    /// <summary>Replaces invalid settings before the application reads them. Only the first call has an effect.</summary>
+    /// <summary>Replaces invalid settings before the application reads them. Later calls do nothing.</summary>
     public void HostBuilt(IServiceProvider services, HostIntegrationServices hook)
     {
         if (_host is not null)
