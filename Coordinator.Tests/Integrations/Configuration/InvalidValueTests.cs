@@ -202,9 +202,9 @@ public sealed class InvalidValueTests(InProcessGroupFixture group) : IClassFixtu
         });
         GuardedApplication running = await StartAsync(AddServices);
 
-        await PutAsync("Items", "pasted-swordfish");
-        await running.CatchUpAsync(Stored, _app);
         await PutAsync("User", "root");
+        await running.CatchUpAsync(Stored, _app);
+        await PutAsync("Items", "pasted-swordfish");
         await running.CatchUpAsync(Stored, _app);
         await StartAsync(AddServices);
 

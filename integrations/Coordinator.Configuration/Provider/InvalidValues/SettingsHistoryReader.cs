@@ -6,7 +6,7 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>A past change of a key.</summary>
-/// <param name="Before">The previous value, or null if the key did not exist or the history has lost it.</param>
+/// <param name="Before">The previous value, or null if the key did not exist.</param>
 internal sealed record PastSettingChange(string Key, long Revision, long UnixMs, ConfigEntry? Before);
 
 /// <summary>Reads the history of one source for a starting application. This class is not thread-safe.</summary>
@@ -48,7 +48,7 @@ internal sealed class SettingsHistoryReader(AcceptedSettings source) : IDisposab
             // History does not change, so the read needs no quorum.
             Query query = new() { ListConfigHistory = list, Serializable = true };
             QueryAnswer page = await _client.Configuration.QueryAsync(query, scope, limit.Token).ConfigureAwait(false);
-            return [.. page.ConfigChanges.Select(ToChange)];
+            return [.. page.ConfigChanges.Where(CanBeUndone).Select(ToChange)];
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException)
         {
@@ -57,6 +57,9 @@ internal sealed class SettingsHistoryReader(AcceptedSettings source) : IDisposab
             return [];
         }
     }
+
+    // A lost value must not be mistaken for a key that did not exist.
+    private static bool CanBeUndone(PastConfigChange change) => change is { Previous.Withheld: false } or { Entry.Version: 1 };
 
     private static PastSettingChange ToChange(PastConfigChange change) => new(
         change.Entry.Key, change.Entry.ModifyRevision, change.Entry.ModifyUnixMs,
