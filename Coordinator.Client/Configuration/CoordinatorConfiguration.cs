@@ -176,8 +176,9 @@ public partial class CoordinatorConfiguration
     /// <summary>Restores the keys under a prefix to their state at an earlier revision.</summary>
     /// <remarks>
     /// The rollback creates one new revision. It deletes keys that were created after <paramref name="revision"/>, and
-    /// it does not change partition records or keys that are bound to a session. If the history lacks a value that the
-    /// rollback needs, nothing changes and the exception names the keys.
+    /// it does not change partition records or keys that are bound to a session. From feature level 16, it also keeps
+    /// the overrides of feature flags. If the history lacks a value that the rollback needs, nothing changes and the
+    /// exception names the keys.
     /// </remarks>
     /// <param name="prefix">The key prefix. An empty prefix matches all keys.</param>
     /// <param name="revision">The revision to restore.</param>

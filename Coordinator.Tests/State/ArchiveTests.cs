@@ -191,6 +191,28 @@ public sealed class ArchiveTests
     }
 
     [Theory]
+    [InlineData(FeatureLevels.KeptFlagOverrides - 1, 0, "app/Size=old app/~flags/Reset=off")]
+    [InlineData(FeatureLevels.KeptFlagOverrides, 0, "app/Size=old app/~flags/Search=off")]
+    [InlineData(FeatureLevels.KeptFlagOverrides, 2, "app/Size=old app/~flags/Search=off")]
+    public void A_rollback_keeps_flag_overrides_after_the_upgrade(int level, int days, string expected)
+    {
+        _group = new(CoordinationState.Create(StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: level).WithDefaultRetention());
+        const string type = Coordinator.Contracts.Settings.FeatureFlagOverrideFormat.ContentType;
+        TurnOff("app/~flags/Reset");
+        long first = Put("app/Size", "old");
+        Put("app/Size", "new");
+        TurnOff("app/~flags/Search");
+        Apply(new() { DeleteConfig = new() { Key = "app/~flags/Reset" } });
+        Advance(days * Day);
+
+        Assert.Equal(ErrorCode.Ok, RollBack("app/", first).Result.Error);
+
+        Assert.Equal(expected, List(""));
+
+        void TurnOff(string key) => Apply(new() { PutConfig = new() { Key = key, Value = ByteString.CopyFromUtf8("off"), ContentType = type } });
+    }
+
+    [Theory]
     [InlineData(FeatureLevels.SettingsArchive - 1, 0, "old")]
     [InlineData(FeatureLevels.SettingsArchive, 0, "new")]
     [InlineData(FeatureLevels.SettingsArchive, 2, "new")]

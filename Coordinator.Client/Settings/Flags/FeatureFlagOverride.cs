@@ -16,7 +16,7 @@ namespace Coordinator.Client.Settings.Flags;
 /// <param name="Section">The section that contains the application's flags. It is usually empty.</param>
 internal sealed record FeatureFlagOverride(string Key, string Section, string Id, bool IsOn)
 {
-    public const string ContentType = "application/vnd.coordinator.flag-override+json";
+    public const string ContentType = FeatureFlagOverrideFormat.ContentType;
     public const string Folder = "~flags";
 
     /// <summary>Returns whether an entry is an override or its fallback.</summary>

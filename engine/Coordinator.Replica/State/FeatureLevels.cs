@@ -228,6 +228,9 @@ internal static class FeatureLevels
     /// <summary>The level from which a release that names its acquire request frees no other permits.</summary>
     internal const int ExactPermitReleases = 16;
 
+    /// <summary>The level from which a rollback neither changes nor restores the overrides of feature flags.</summary>
+    internal const int KeptFlagOverrides = Contracts.Settings.FeatureFlagOverrideFormat.KeptFromLevel;
+
     /// <summary>The level from which other users of a server's machine need a credential.</summary>
     internal const int LocalUserChecks = 16;
 

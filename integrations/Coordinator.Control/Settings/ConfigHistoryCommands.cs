@@ -104,7 +104,7 @@ internal static class ConfigHistoryCommands
         {
             await using CoordinatorClient client = GlobalOptions.Open(parsed);
             long then = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), parsed.GetValue(revision), at, cancelled);
-            RollbackPlan plan = await RollbackPreviewer.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled);
+            RollbackPlan plan = await RollbackPreviewer.ReadAsync(client, parsed.GetRequiredValue(prefix), then, cancelled);
             ConfigChangeOutput[] changes = RollbackPreviewer.ChangesOf(plan);
             RollbackPreviewer.Write(parsed, plan, parsed.GetValue(dryRun));
             if (plan.Lost.Count > 0 && !parsed.GetValue(skipLost))
@@ -125,7 +125,7 @@ internal static class ConfigHistoryCommands
                     await Console.Error.WriteLineAsync("coordctl: nothing was rolled back.");
                     return ExitCode.No;
                 }
-                plan = await RollbackPreviewer.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled);
+                plan = await RollbackPreviewer.ReadAsync(client, parsed.GetRequiredValue(prefix), then, cancelled);
                 if (!RollbackPreviewer.ChangesOf(plan).SequenceEqual(changes))
                     throw new ConditionFailedException("The keys changed after they were listed. Nothing was rolled back. Run the command again.");
             }

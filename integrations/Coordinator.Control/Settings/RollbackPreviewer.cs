@@ -8,12 +8,27 @@ namespace Coordinator.Control;
 /// <summary>Computes and prints the changes that "config rollback" makes.</summary>
 internal static class RollbackPreviewer
 {
-    public static async Task<RollbackPlan> ReadAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
+    public static async Task<RollbackPlan> ReadAsync(CoordinatorClient client, string name, long revision, CancellationToken cancelled)
     {
         string folder = SettingPath.IsPrefix(name) ? SettingPath.ToPrefix(name) : name;
-        ConfigSnapshot then = await KeyFolderOperations.ReadAsync(configuration, folder, revision, cancelled);
-        ConfigSnapshot now = await KeyFolderOperations.ReadAsync(configuration, folder, null, cancelled);
-        return new RollbackPlan(then, now);
+        ConfigSnapshot then = await KeyFolderOperations.ReadAsync(client.Configuration, folder, revision, cancelled);
+        ConfigSnapshot now = await KeyFolderOperations.ReadAsync(client.Configuration, folder, null, cancelled);
+        RollbackPlan plan = new(then, now);
+        return plan.KeptOverrides is [var key, ..] && !await KeepsOverridesAsync(client, key, cancelled) ? new(then, now, keepsOverrides: false) : plan;
+    }
+
+    private static async Task<bool> KeepsOverridesAsync(CoordinatorClient client, string key, CancellationToken cancelled)
+    {
+        try
+        {
+            GroupInfo group = await client.Cluster.DescribeAsync(await client.Cluster.GroupOfAsync(key, cancelled), cancelled);
+            return group.FeatureLevel >= FeatureFlagOverrideFormat.KeptFromLevel;
+        }
+        // If the level is unknown, the preview must not hide a change that might happen.
+        catch (CoordinatorException)
+        {
+            return false;
+        }
     }
 
     public static ConfigChangeOutput[] ChangesOf(RollbackPlan plan) => [.. plan.Changes.Select(change => new ConfigChangeOutput(
@@ -28,6 +43,8 @@ internal static class RollbackPreviewer
         ConfigChangeOutput[] changes = [.. ChangesOf(plan).Select(mask.Apply)];
         bool isJson = isDryRun && CommandOutputWriter.IsJson(parsed);
         ConfigChangeOutput.WriteLost(output, plan.Lost, isJson);
+        foreach (string key in plan.KeptOverrides)
+            Console.Error.WriteLine(CommandOutputWriter.Printable($"coordctl: the flag override {key} is not rolled back. To change it, use coordctl flag."));
         if (isJson)
         {
             Array.ForEach(changes, CommandOutputWriter.WriteJson);

@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Contracts.Settings;
 
 namespace Coordinator.Replica.State;
 
@@ -119,7 +120,7 @@ internal sealed class ConfigCommands(ConfigStore store)
                 continue;
             if (!ConfigWatchBuffer.ChangedSince(keys.Current, rollBack.Revision, out ConfigRecord? then))
                 continue;
-            ErrorCode error = RollBack(draft, keys.Key, then);
+            ErrorCode error = RollBack(draft, keys.Key, then, context.Level);
             if (error != ErrorCode.Ok)
                 return StoredCommandResult.Rejected(error);
         }
@@ -142,17 +143,20 @@ internal sealed class ConfigCommands(ConfigStore store)
                 ConfigRecord? then = keys.Current.ModifyRevision <= rollBack.Revision ? keys.Current : store.FindAt(keys.Key, rollBack.Revision);
                 if (rollBack.SkipLost && then is null && ConfigArchiveQueries.FindLostOfKey(store, keys.Key, rollBack.Revision).Count > 0)
                     continue;
-                if (RollBack(draft, keys.Key, then) is not ErrorCode.Ok and var rejection)
+                if (RollBack(draft, keys.Key, then, context.Level) is not ErrorCode.Ok and var rejection)
                     return StoredCommandResult.Rejected(rejection);
             }
         }
         return Commit(draft, context);
     }
 
-    private static ErrorCode RollBack(PendingConfigRevision draft, string key, ConfigRecord? then)
+    private static ErrorCode RollBack(PendingConfigRevision draft, string key, ConfigRecord? then, int level)
     {
         ConfigRecord? now = draft.Find(key);
         if (now is not null && now.SessionId != 0)
+            return ErrorCode.Ok;
+        bool isFlagOverride = now?.ContentType == FeatureFlagOverrideFormat.ContentType || then?.ContentType == FeatureFlagOverrideFormat.ContentType;
+        if (isFlagOverride && level >= FeatureLevels.KeptFlagOverrides)
             return ErrorCode.Ok;
         if (then is null || then.SessionId != 0)
             return draft.Delete(key, session: null, out _);

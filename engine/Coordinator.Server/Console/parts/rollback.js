@@ -4,6 +4,7 @@ import { get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { moment, number, plural, readMoment } from '../lib/format.js';
 import { isPartitionRecord } from '../lib/keys.js';
+import { readStatus } from '../lib/silos.js';
 import { ask } from './dialog.js';
 import { diff } from './diff.js';
 import { masked } from './values.js';
@@ -13,6 +14,11 @@ import { index, joined, note, when } from './words.js';
 const PAGES_MAX = 10;
 
 const HOUR_MS = 3600000;
+
+const FLAG_OVERRIDE_TYPE = 'application/vnd.coordinator.flag-override+json';
+
+/** The feature level from which a rollback keeps the overrides of feature flags. */
+const KEPT_OVERRIDES_LEVEL = 16;
 
 export async function rollBack(prefix) {
   let revision = null,
@@ -80,7 +86,7 @@ async function review(prefix, revision, at, preview) {
 const signOf = ({ changes, end, lost }, isAgain) => JSON.stringify([end, lost, changes.map(({ key, now }) => [key, isAgain || now?.modifyRevision])]);
 
 /** @param isOld whether the keys have changed since an earlier confirmation */
-function confirm(prefix, { changes, end, lost, warning, isOld, at, revision }, run) {
+function confirm(prefix, { changes, kept, end, lost, warning, isOld, at, revision }, run) {
   const skipped =
     lost.length > 0 &&
     note(
@@ -88,16 +94,20 @@ function confirm(prefix, { changes, end, lost, warning, isOld, at, revision }, r
       'The history no longer has the values of these keys, so they stay unchanged: ',
       joined(lost.map(({ key, prefix: start }) => h('b', { class: 'name' }, key ?? `${start}*`))),
     );
+  const overrides =
+    kept.length > 0 &&
+    h('p', null, 'These flag overrides are not rolled back: ', joined(kept.map(({ key }) => h('b', { class: 'name' }, key))));
   const isNothing = changes.length === 0 && !end;
   return ask({
     title: isNothing ? 'Nothing to roll back' : `Roll back ${end ? prefix || 'all keys' : plural(changes.length, 'key')}?`,
     body: isNothing
-      ? skipped || h('p', null, 'The keys already have the values of that revision.')
+      ? skipped || overrides || h('p', null, 'The keys already have the values of that revision.')
       : [
           at && h('p', null, 'Restores the values as of ', when(at), ', revision ', index(revision), '.'),
           isOld && note('warn', 'The keys have changed since the preview. Review the updated changes.'),
           warning && note('warn', warning),
           skipped,
+          overrides,
           h('p', null, 'The rollback is one new revision, which you can also roll back. Keys bound to a session do not change.'),
           end &&
             note(
@@ -162,8 +172,17 @@ async function compare(prefix, revision) {
     .filter(change => !change.now?.sessionId)
     .map(change => (change.then?.sessionId ? { ...change, then: undefined } : change))
     .filter(change => !isSame(change.now, change.then));
-  return { changes, end, lost: then.lost };
+  const overrides = changes.filter(change => [change.now, change.then].some(entry => entry?.contentType === FLAG_OVERRIDE_TYPE));
+  const kept = overrides.length > 0 && (await keepsOverrides()) ? overrides : [];
+  return { changes: changes.filter(change => !kept.includes(change)), kept, end, lost: then.lost };
 }
+
+/** If the level is unknown, the preview must not hide a change that might happen. */
+const keepsOverrides = () =>
+  readStatus().then(
+    status => status.upgrade?.level >= KEPT_OVERRIDES_LEVEL,
+    () => false,
+  );
 
 /** Lists the keys under a prefix. All pages are read at the same revision. */
 async function list(prefix, revision) {
