@@ -32,6 +32,20 @@ internal sealed class FeatureFlagReportReader(IRolloutStore store, TimeProvider 
         }
     }
 
+    /// <summary>Returns whether it is certain that no instance uses a prefix, or a shorter or longer one.</summary>
+    public async Task<bool> IsUnusedAsync(string prefix, CancellationToken cancellationToken)
+    {
+        try
+        {
+            FindInstances find = new() { Prefix = prefix };
+            return isOffline || await store.FindInstancesAsync(find, cancellationToken).ConfigureAwait(false) is { Summaries.Count: 0, Missing.Count: 0 };
+        }
+        catch (Exception e) when (e is CoordinatorException or TimeoutException)
+        {
+            return e is CoordinatorException { Code: ErrorCode.ReleaseNotChecked };
+        }
+    }
+
     /// <summary>Waits until all instances that report flags have applied a revision, or until the timeout.</summary>
     /// <param name="awaitsUnknown">Whether to wait briefly for instances that a new leader does not know yet.</param>
     public async Task<InstanceReports> WaitAsync(

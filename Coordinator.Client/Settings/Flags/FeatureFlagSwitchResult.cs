@@ -13,6 +13,9 @@ internal sealed record FeatureFlagSwitchResult(
     /// <summary>Whether every known instance has reported the requested state, and there is at least one.</summary>
     public bool IsVerified => Conflict is null && Unverified is null;
 
+    /// <summary>Whether the cluster has confirmed that no running instance reads the prefix.</summary>
+    public bool IsUnused { get; init; }
+
     /// <summary>A sentence for each reported state.</summary>
     public string Summary => string.Join(' ', Instances.Select(same => $"{Id} is {same}.{(same.Source.Length > 0 ? $" Source: {same.Source}." : "")}"));
 
@@ -41,7 +44,7 @@ internal sealed record FeatureFlagSwitchResult(
         if (unknown.Count > 0)
         {
             return $"The result is unverified for {ReleaseInstances.Of(unknown)}. "
-                + "Such an instance is unresponsive or has no .NET host.";
+                + "Such an instance is unresponsive, has no .NET host, or cannot read its flags.";
         }
         return hasReports ? null : $"The result is unverified, because no instance that uses \"{prefix}\" reported the flag.";
     }

@@ -37,7 +37,9 @@ internal sealed class FeatureFlagSwitcher(IRolloutStore store, TimeProvider time
         // If every definition is enabled anyway, the override would only block a later import that disables the flag.
         if (isOn is true && result.IsVerified && !result.Instances.Any(same => same.IsOverridden))
             await RemoveUnchangedAsync(prefix, id, revision, cancellationToken).ConfigureAwait(false);
-        return result;
+
+        bool hasNoReports = reports is { Summaries.Count: 0, Missing.Count: 0 };
+        return result with { IsUnused = hasNoReports && await _reports.IsUnusedAsync(prefix, cancellationToken).ConfigureAwait(false) };
     }
 
     /// <returns>The revision of the write, or 0 if there was no override to remove.</returns>

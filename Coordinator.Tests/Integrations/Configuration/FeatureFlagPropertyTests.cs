@@ -1,4 +1,6 @@
+using System.Text;
 using System.Text.Json.Nodes;
+using Coordinator.Configuration;
 using Coordinator.Tests.Control;
 
 namespace Coordinator.Tests.Integrations.Configuration;
@@ -19,6 +21,70 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
     [Trait("Category", "Long")]
     [Trait("Category", "Extended")]
     public void A_flag_does_what_the_tool_reports_with_many_seeds() => TestSeeds.Run(100, 40, seed => RunAsync(seed).GetAwaiter().GetResult());
+
+    [Fact]
+    public Task A_switch_works_for_any_layers_of_configuration() => TestSeeds.RunAsync(8, 8, SwitchInLayersAsync);
+
+    [Fact]
+    [Trait("Category", "Long")]
+    [Trait("Category", "Extended")]
+    public Task A_switch_works_for_any_layers_of_configuration_with_many_seeds() => TestSeeds.RunAsync(100, 80, SwitchInLayersAsync);
+
+    /// <summary>The judge of "flag on" is a second application, in which all definitions are enabled.</summary>
+    private async Task SwitchInLayersAsync(int seed)
+    {
+        Random random = new(seed);
+        (FlagShape shape, bool areFilesLast) = ((FlagShape)(seed % 4), random.Next(2) == 0);
+        Definition[][] layers = [.. Enumerable.Range(0, 4).Select(layer => GenerateLayer(random, isComplete: layer == 0, shape))];
+        string transcript = $"{shape} {areFilesLast}\n{string.Join('\n', layers.Select(Definition.FileOf))}";
+        using FlagApplication application = await StartAsync(shape, areFilesLast, layers);
+        using FlagApplication enabled = await StartAsync(
+            shape, areFilesLast, [.. layers.Select(flags => flags.Select(flag => flag.IsInList ? flag with { IsEnabled = true } : flag).ToArray())]);
+
+        foreach (string id in await application.Features.GetFeatureNamesAsync().Distinct().ToListAsync())
+        {
+            FlagResults defined = await application.EvaluateAsync(id), whenEnabled = await enabled.EvaluateAsync(id);
+            string prefix = random.Next(2) == 0 ? application.Shared : application.Prod;
+
+            Assert.True((await SwitchAsync("off")).Count == 0, transcript);
+            FlagResults on = await SwitchAsync("on");
+            Assert.True(whenEnabled.Count > 0 ? on == whenEnabled : on.Count > 0, transcript);
+            Assert.True(await SwitchAsync("reset") == defined, transcript);
+
+            async Task<FlagResults> SwitchAsync(string action)
+            {
+                CoordctlResult result = await application.RunAsync("flag", action, id, "--prefix", prefix, "--json");
+                FlagResults actual = await application.EvaluateAsync(id);
+                transcript += $"\nflag {action} {id} {prefix} => {result}";
+                Assert.True(result.Code == 0 && $"{JsonNode.Parse(result.Output)!["states"]![0]!["state"]}" == actual.State, transcript);
+                return actual;
+            }
+        }
+    }
+
+    private static Definition[] GenerateLayer(Random random, bool isComplete, FlagShape shape)
+    {
+        Definition[] flags =
+        [
+            .. Ids.Where(_ => isComplete || random.Next(2) == 0)
+                .Select(id => Definition.Generate(random, id, isInList: shape != FlagShape.EarlierSection && random.Next(4) > 0)),
+        ];
+        random.Shuffle(flags);
+        return flags;
+    }
+
+    /// <param name="layers">The flags of the two files and the two prefixes.</param>
+    private async Task<FlagApplication> StartAsync(FlagShape shape, bool areFilesLast, Definition[][] layers)
+    {
+        FlagApplication application = new(group) { Shape = shape, AreFilesLast = areFilesLast, SecondFile = FileOf(layers[1]) };
+        await group.Client.Configuration.ImportAsync(application.Shared, SettingsFile.Parse(Encoding.UTF8.GetBytes(FileOf(layers[2]))));
+        await group.Client.Configuration.ImportAsync(application.Prod, SettingsFile.Parse(Encoding.UTF8.GetBytes(FileOf(layers[3]))));
+        await application.StartAsync(FileOf(layers[0]));
+        return application;
+
+        string FileOf(Definition[] flags) =>
+            shape == FlagShape.OtherSection && flags.Length > 0 ? $$"""{"Features":{{Definition.FileOf(flags)}} }""" : Definition.FileOf(flags);
+    }
 
     private Task RunAsync(int seed) => Task.Run(async () =>
     {
@@ -86,7 +152,6 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
         private readonly string[] _sources = ["appsettings.json", application.Shared, application.Prod];
         private readonly Dictionary<(string Source, string Id, bool IsInList), Definition> _definitions = [];
         private readonly HashSet<(string Source, string Id)> _overrides = [];
-        private readonly HashSet<(string Source, string Id)> _turnedOff = [];
         private readonly List<string> _steps = [];
 
         private string Transcript => string.Join('\n', _steps);
@@ -125,10 +190,6 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
             {
                 bool couldLose = !ReferenceEquals(InEffect(flag.Id), flag) || _overrides.Any(one => one.Id == flag.Id);
                 Assert.True(couldLose || warnings.Length == 0, Transcript);
-
-                bool defeatsOverride = prefix == application.Prod && ReferenceEquals(InEffect(flag.Id), flag) && flag.IsEnabled
-                    && _turnedOff.Contains((application.Shared, flag.Id)) && !_overrides.Contains((prefix, flag.Id));
-                Assert.True(!defeatsOverride || warnings.Contains($"override in {application.Shared}", StringComparison.Ordinal), Transcript);
                 return;
             }
             IEnumerable<string> winners = _overrides.Where(one => one.Id == flag.Id).Select(one => $"the override in {one.Source}")
@@ -164,13 +225,9 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
                 _overrides.Remove((prefix, id));
             else
                 _overrides.Add((prefix, id));
-            if (action == "off")
-                _turnedOff.Add((prefix, id));
-            else
-                _turnedOff.Remove((prefix, id));
 
             JsonNode output = JsonNode.Parse(result.Output)!;
-            string state = actual.Count switch { 0 => "off", FlagApplication.Users => "on", _ => "conditional" };
+            string state = actual.State;
             Assert.True($"{output["states"]![0]!["state"]}" == state && (bool)output["verified"]! == (result.Code == 0), Transcript);
 
             bool isAsRequested = action == "reset" || action == "off" == (state == "off");

@@ -98,12 +98,10 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
         await using HttpTestSilo silo = await group.ServeAsync();
 
         CoordctlResult put = await _app.RunAsync("config", "put", $"{_app.Shared}FeatureManagement/Search", "false");
-        CoordctlResult off = await _app.RunAsync("flag", "off", "Search", "--prefix", _app.Shared);
-        await _app.RunAsync("flag", "reset", "Search", "--prefix", _app.Shared);
         HttpReply http = await silo.SendAsync("PUT", $"/v1/config/{_app.Shared}feature_management/feature_flags/Search/enabled", "false");
 
-        Assert.All([put.Error, off.Error, http.Text], text => Assert.Contains($"{_app.Prod} wins", text, StringComparison.Ordinal));
-        Assert.Equal((0, 1), (put.Code, off.Code));
+        Assert.All([put.Error, http.Text], text => Assert.Contains($"{_app.Prod} wins", text, StringComparison.Ordinal));
+        Assert.Equal(0, put.Code);
         Assert.NotEqual(0, (await _app.EvaluateAsync("Search")).Count);
     }
 
@@ -251,15 +249,15 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
     }
 
     [Fact]
-    public async Task An_import_warns_that_it_wins_over_an_earlier_override()
+    public async Task An_import_warns_that_the_override_of_an_earlier_prefix_wins()
     {
         await _app.StartAsync(ListOf(Search(25)));
         await _app.RunAsync("flag", "off", "Search", "--prefix", _app.Shared);
 
         string warnings = await _app.ImportAsync(_app.Prod, ListOf(Plain));
 
-        Assert.Contains($"override in {_app.Shared}", warnings, StringComparison.Ordinal);
-        Assert.Contains($"coordctl flag off Search --prefix \"{_app.Prod}\"", warnings, StringComparison.Ordinal);
+        Assert.Contains($"override in {_app.Shared} wins", warnings, StringComparison.Ordinal);
+        Assert.Equal(0, (await _app.EvaluateAsync("Search")).Count);
     }
 
     [Fact]

@@ -1,9 +1,8 @@
 using System.Text;
+using System.Text.Json.Nodes;
 using Coordinator.Client;
 using Coordinator.Configuration;
 using Coordinator.Tests.Server;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.FeatureManagement;
 using static Coordinator.Tests.Integrations.Configuration.FlagApplication;
 
@@ -15,33 +14,96 @@ namespace Coordinator.Tests.Integrations.Configuration;
 [Trait("Category", "Slow")]
 public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IClassFixture<InProcessGroupFixture>, IDisposable
 {
+    private const string Variants = """ "variants":[{"name":"A"}] """;
+
     private readonly FlagApplication _app = new(group);
 
     public void Dispose() => _app.Dispose();
 
     [Fact]
-    public async Task A_flag_whose_check_would_throw_is_rejected_with_the_name_of_the_field()
+    public async Task A_flag_whose_check_would_throw_is_rejected_with_the_reason()
     {
-        (string File, string Field)[] mistakes =
+        (string File, string Reason)[] mistakes =
         [
-            (WithFilter(Targeting("\"20%\"")), "DefaultRolloutPercentage"),
-            (WithFilter(Targeting(110)), "DefaultRolloutPercentage"),
-            (WithFilter("""{"name":"Microsoft.Targetting"}"""), "client_filters:0:name"),
-            (WithFilter("""{"name":"Microsoft.Targeting"}"""), "Audience"),
-            (WithFilter("""{"name":"Percentage","parameters":{"Value":"20%"}}"""), "Value"),
-            (ListOf("""{"id":"Search","enabled":"off"}"""), "enabled"),
-            (ListOf("""{"id":"Search","enabled":0}"""), "enabled"),
-            ($$"""{"FeatureManagement":{"Search":{"EnabledFor":[{{Targeting(-1)}}]} } }""", "DefaultRolloutPercentage"),
+            (WithFilter(Targeting("\"20%\"")), "filter 1 .*DefaultRolloutPercentage"),
+            (WithFilter(Targeting(110)), "filter 1 .*out of the accepted range"),
+            (WithFilter("""{"name":"Microsoft.Targetting"}"""), "filter 1 .*not found"),
+            (WithFilter("""{"name":"Microsoft.Targeting","parameters":{"Audience":{"Groups":[{"RolloutPercentage":5}]}}}"""), "name of a group"),
+            (WithFilter(Recurring("""{"Type":"Weekly"}""")), "DaysOfWeek"),
+            (WithFilter(Recurring("""{"Type":"Daily","Interval":0}""")), "Interval"),
+            (ListOf($$"""{"id":"Search","enabled":true,{{Variants}},"allocation":{"user":[{"variant":"A"}]} }"""), "allocation"),
+            (ListOf($$"""{"id":"Search","enabled":true,{{Variants}},"allocation":{"user":[{"variant":"A","users":"ann"}]} }"""), "allocation"),
+            (ListOf("""{"id":"Search","enabled":"hunter2"}"""), "'enabled' for feature"),
+            (ListOf("""{"id":"north:checkout","enabled":true}"""), "not allowed in the feature name"),
+            ($$"""{"FeatureManagement":{"Search":{"EnabledFor":[{{Targeting(-1)}}]} } }""", "out of the accepted range"),
         ];
         await _app.StartAsync("{}");
 
-        foreach ((string file, string field) in mistakes)
+        foreach ((string file, string reason) in mistakes)
         {
-            await Assert.ThrowsAnyAsync<Exception>(() => EvaluateFileAsync(file, "Search"));
+            string id = file.Contains("north", StringComparison.Ordinal) ? "north:checkout" : "Search";
+            await Assert.ThrowsAnyAsync<Exception>(() => EvaluateFileAsync(file, id));
             ReleaseRefusedException rejection = await Assert.ThrowsAsync<ReleaseRefusedException>(() => RollOutAsync(file));
-            Assert.Matches($"Feature flag Search: [\\w:]*{field} must be", rejection.Message);
+            Assert.Matches($"Feature flag {id}: .*{reason}", rejection.Message);
+            Assert.DoesNotMatch("hunter2|20%", rejection.Message);
         }
         Assert.Empty((await group.Client.Configuration.SnapshotAsync(_app.Prod)).Entries);
+    }
+
+    /// <summary>Damages one random field of a valid flag, and lets the library judge the result.</summary>
+    [Fact]
+    public async Task A_generated_flag_is_rejected_exactly_if_a_check_throws()
+    {
+        const string audience = """
+            {"name":"Microsoft.Targeting","parameters":{"Audience":{"Users":["user1"],"Groups":[{"Name":"group1","RolloutPercentage":50}],
+            "DefaultRolloutPercentage":40,"Exclusion":{"Users":["user2"],"Groups":["group3"]}}}}
+            """;
+        string weekly = Recurring("""{"Type":"Weekly","Interval":1,"DaysOfWeek":["Monday"]}""");
+        string[] filters = [audience, weekly, """{"name":"Percentage","parameters":{"Value":9}}"""];
+        string[] damage = ["null", "\"text\"", "-1", "0", "101", "[]", "{}", "[{\"a\":1}]"];
+        await _app.StartAsync("{}");
+        using FlagApplication judge = new(group);
+        await judge.StartAsync("{}");
+
+        await TestSeeds.RunAsync(1, 40, async seed =>
+        {
+            Random random = new(seed);
+
+            // The last filter lets every user reach the allocation.
+            JsonNode flag = JsonNode.Parse($$"""
+                {"id":"Flag{{seed}}","enabled":true,"conditions":{"client_filters":[{{filters[seed % filters.Length]}},{"name":"AlwaysOn"}]},{{Variants}},
+                "allocation":{"user":[{"variant":"A","users":["user3"]}],"group":[{"variant":"A","groups":["group2"]}],
+                "percentile":[{"variant":"A","from":0,"to":30}]} }
+                """)!;
+            JsonNode[] fields = [.. FieldsOf(flag["conditions"]!["client_filters"]![0]!["parameters"]!), .. FieldsOf(flag["allocation"]!)];
+            fields[random.Next(fields.Length)].ReplaceWith(JsonNode.Parse(damage[random.Next(damage.Length)]));
+            string file = ListOf(flag.ToJsonString());
+
+            // A plain import is not validated.
+            await group.Client.Configuration.ImportAsync(judge.Prod, SettingsFile.Parse(Encoding.UTF8.GetBytes(file)));
+            await UntilAsync(() => judge.Features.GetFeatureNamesAsync().ContainsAsync($"Flag{seed}").AsTask());
+            Exception? ofCheck = await Record.ExceptionAsync(() => judge.EvaluateAsync($"Flag{seed}"));
+            Exception? ofRollout = await Record.ExceptionAsync(() => RollOutAsync(file));
+            Assert.True(ofCheck is null ? ofRollout is null : ofRollout is ReleaseRefusedException, $"{file}\n{ofCheck?.Message}\n{ofRollout?.Message}");
+        });
+
+        static IEnumerable<JsonNode> FieldsOf(JsonNode parent) => (parent switch
+        {
+            JsonObject fields => fields.Select(field => field.Value!),
+            JsonArray items => items.OfType<JsonNode>(),
+            _ => [],
+        }).SelectMany(child => FieldsOf(child).Prepend(child));
+    }
+
+    [Fact]
+    public async Task A_disabled_flag_is_validated_in_the_section_that_the_application_reads()
+    {
+        using FlagApplication app = new(group) { Shape = FlagShape.OtherSection };
+        await app.StartAsync("{}");
+        string file = WithFilter(Targeting(110)).Replace("true", "false", StringComparison.Ordinal);
+
+        Assert.Single((await RollOutAsync(file, app)).UnreadKeys);
+        await Assert.ThrowsAsync<ReleaseRefusedException>(() => RollOutAsync($$"""{"Features":{{file}} }""", app));
     }
 
     [Theory]
@@ -60,35 +122,12 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
     [Fact]
     public async Task A_host_that_does_not_expose_its_options_still_validates_flags()
     {
-        _app.WriteAppSettings("{}");
-        using IHost host = await Task.Run(() => new HostBuilder().ConfigureAppConfiguration(sources => _app.AddSources(sources)).Build());
-        await UntilAsync(async () => !(await _app.RunAsync("flag", "list", "--prefix", _app.Prod)).Error.Contains("unverified", StringComparison.Ordinal));
+        using FlagApplication app = new(group) { UsesHostBuilder = true };
+        await app.StartAsync("{}");
 
-        ReleaseRefusedException rejection = await Assert.ThrowsAsync<ReleaseRefusedException>(() => RollOutAsync(WithFilter(Targeting(110))));
+        ReleaseRefusedException rejection = await Assert.ThrowsAsync<ReleaseRefusedException>(() => RollOutAsync(WithFilter(Targeting(110)), app));
 
-        Assert.Contains("DefaultRolloutPercentage must be", rejection.Message, StringComparison.Ordinal);
-    }
-
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_host_whose_filters_are_unknown_rejects_only_misspelled_built_in_filters(bool hidesRegistrations)
-    {
-        _app.WriteAppSettings("{}");
-        using IHost? host = hidesRegistrations
-            ? await Task.Run(() => new HostBuilder().ConfigureAppConfiguration(sources => _app.AddSources(sources)).Build())
-            : null;
-        if (!hidesRegistrations)
-            await _app.StartAsync("{}", builder => builder.Services.AddSingleton<IFeatureFilterMetadata>(_ => new OwnFilter()));
-        await UntilAsync(async () => !(await _app.RunAsync("flag", "list", "--prefix", _app.Prod)).Error.Contains("unverified", StringComparison.Ordinal));
-
-        foreach (string name in new[] { "Microsoft.Targetting", "microsoft.precentage", "Microsoft.TimeWindo", "Microsoft.TimeWindows" })
-            Assert.Contains("name must be", await RejectionOfAsync(name), StringComparison.Ordinal);
-        foreach (string name in new[] { "Microsoft.Own", "Microsoft.TargetingV2" })
-            Assert.DoesNotContain("name must be", await RejectionOfAsync(name), StringComparison.Ordinal);
-
-        async Task<string> RejectionOfAsync(string filter) =>
-            (await Record.ExceptionAsync(() => RollOutAsync(WithFilter($$"""{"name":"{{filter}}"}"""))))?.Message ?? "";
+        Assert.Contains("filter 1 is invalid", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -119,7 +158,7 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
         HttpReply off = await silo.SendAsync("POST", "/v1/flags/switch", $$"""{"prefix":"{{_app.Prod}}","id":"Search"}""");
 
         Assert.Equal("ReleaseRefused", put.Code);
-        Assert.Contains("enabled must be true or false", put.Text, StringComparison.Ordinal);
+        Assert.Contains("Feature flag Search: the definition is invalid", put.Text, StringComparison.Ordinal);
         Assert.Contains("\"verified\":true", off.Text, StringComparison.Ordinal);
         Assert.Equal(0, (await _app.EvaluateAsync("Search")).Count);
     }
@@ -144,8 +183,13 @@ public sealed class FeatureFlagValidationTests(InProcessGroupFixture group) : IC
 
     private static string WithFilter(string filter) => ListOf($$"""{"id":"Search","enabled":true,"conditions":{"client_filters":[{{filter}}]} }""");
 
-    private async Task<ReleaseCheck> RollOutAsync(string file) =>
-        (await group.Client.Configuration.RollOutAsync(_app.Prod, SettingsFile.Parse(Encoding.UTF8.GetBytes(file)))).Check!;
+    private static string Recurring(string pattern) => $$"""
+        {"name":"Microsoft.TimeWindow","parameters":{"Start":"2024-01-01T08:00:00Z","End":"2024-01-01T09:00:00Z",
+        "Recurrence":{"Pattern":{{pattern}},"Range":{"Type":"NoEnd"} } } }
+        """;
+
+    private async Task<ReleaseCheck> RollOutAsync(string file, FlagApplication? app = null) =>
+        (await group.Client.Configuration.RollOutAsync((app ?? _app).Prod, SettingsFile.Parse(Encoding.UTF8.GetBytes(file)))).Check!;
 
     [FilterAlias("Microsoft.Own")]
     private sealed class OwnFilter : IFeatureFilter

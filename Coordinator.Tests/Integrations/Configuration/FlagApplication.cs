@@ -10,7 +10,7 @@ using Microsoft.FeatureManagement.FeatureFilters;
 namespace Coordinator.Tests.Integrations.Configuration;
 
 /// <summary>
-/// An application whose sources are appsettings.json, <see cref="Shared"/> and <see cref="Prod"/>, in that order.
+/// An application whose sources are two files, <see cref="Shared"/> and <see cref="Prod"/>, by default in that order.
 /// Microsoft.FeatureManagement evaluates its flags.
 /// </summary>
 internal sealed class FlagApplication(InProcessGroupFixture group) : IDisposable
@@ -23,6 +23,22 @@ internal sealed class FlagApplication(InProcessGroupFixture group) : IDisposable
     public string Shared { get; } = $"shared-{Guid.NewGuid():N}/";
 
     public string Prod { get; } = $"prod-{Guid.NewGuid():N}/";
+
+    public FlagShape Shape { get; init; }
+
+    /// <summary>The text of appsettings.Production.json, which follows appsettings.json.</summary>
+    public string SecondFile { get; init; } = "{}";
+
+    /// <summary>Whether the files follow the prefixes.</summary>
+    public bool AreFilesLast { get; init; }
+
+    /// <summary>Whether the host is built by <see cref="HostBuilder"/>, which hides its registrations.</summary>
+    public bool UsesHostBuilder { get; init; }
+
+    /// <summary>The section that the application passes to AddFeatureManagement, or an empty string.</summary>
+    public string Section => Shape switch { FlagShape.EarlierSection => "FeatureManagement", FlagShape.OtherSection => "Features", _ => "" };
+
+    public IFeatureManager Features => _host!.Services.GetRequiredService<IFeatureManager>();
 
     public IConfigurationRoot Configuration => (IConfigurationRoot)_host!.Services.GetRequiredService<IConfiguration>();
 
@@ -48,22 +64,21 @@ internal sealed class FlagApplication(InProcessGroupFixture group) : IDisposable
     public async Task StartAsync(string appSettings, Action<HostApplicationBuilder>? configure = null)
     {
         WriteAppSettings(appSettings);
-        HostApplicationBuilder builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
-        await Task.Run(() => AddSources(builder.Configuration));
-        builder.Services.AddFeatureManagement();
-        configure?.Invoke(builder);
-        _host = builder.Build();
+        _host = await Task.Run(() => UsesHostBuilder ? BuildWithHostBuilder() : Build(configure));
         foreach (string prefix in new[] { Shared, Prod })
             await UntilAsync(async () => !(await RunAsync("flag", "list", "--prefix", prefix)).Error.Contains("unverified", StringComparison.Ordinal));
     }
 
     public void WriteAppSettings(string text) => File.WriteAllText(Path.Combine(_folder.FullName, "appsettings.json"), text);
 
-    public IConfigurationBuilder AddSources(IConfigurationBuilder builder) => builder
-        .AddJsonFile(Path.Combine(_folder.FullName, "appsettings.json"))
-        .AddInMemoryCollection([new("Coordinator:Endpoints", group.Address)])
-        .AddCoordinator(Shared, options => options.StartTimeout = InProcessGroupFixture.WaitTimeout)
-        .AddCoordinator(Prod, options => options.StartTimeout = InProcessGroupFixture.WaitTimeout);
+    public IConfigurationBuilder AddSources(IConfigurationBuilder builder)
+    {
+        (AreFilesLast ? builder : AddFiles(builder))
+            .AddInMemoryCollection([new("Coordinator:Endpoints", group.Address)])
+            .AddCoordinator(Shared, options => options.StartTimeout = InProcessGroupFixture.WaitTimeout)
+            .AddCoordinator(Prod, options => options.StartTimeout = InProcessGroupFixture.WaitTimeout);
+        return AreFilesLast ? AddFiles(builder) : builder;
+    }
 
     /// <summary>Evaluates a flag in the running application.</summary>
     public Task<FlagResults> EvaluateAsync(string id) => EvaluateAsync(_host!.Services.GetRequiredService<IVariantFeatureManager>(), id);
@@ -86,12 +101,40 @@ internal sealed class FlagApplication(InProcessGroupFixture group) : IDisposable
         _folder.Delete(recursive: true);
     }
 
+    private IHost Build(Action<HostApplicationBuilder>? configure)
+    {
+        HostApplicationBuilder builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
+        AddSources(builder.Configuration);
+        AddFeatureManagement(builder.Services, builder.Configuration);
+        configure?.Invoke(builder);
+        return builder.Build();
+    }
+
+    private IHost BuildWithHostBuilder() => new HostBuilder().ConfigureAppConfiguration(sources => AddSources(sources))
+        .ConfigureServices((context, services) => AddFeatureManagement(services, context.Configuration)).Build();
+
+    private void AddFeatureManagement(IServiceCollection services, IConfiguration configuration)
+    {
+        services.Configure<ConfigurationFeatureDefinitionProviderOptions>(options => options.CustomConfigurationMergingEnabled = Shape == FlagShape.MergedById);
+        if (Section.Length > 0)
+            services.AddFeatureManagement(configuration.GetSection(Section));
+        else
+            services.AddFeatureManagement();
+    }
+
+    private IConfigurationBuilder AddFiles(IConfigurationBuilder builder)
+    {
+        string second = Path.Combine(_folder.FullName, "appsettings.Production.json");
+        File.WriteAllText(second, SecondFile);
+        return builder.AddJsonFile(Path.Combine(_folder.FullName, "appsettings.json")).AddJsonFile(second);
+    }
+
     private static async Task<FlagResults> EvaluateAsync(IVariantFeatureManager features, string id)
     {
         StringBuilder enabled = new(), variants = new();
         for (int user = 0; user < Users; user++)
         {
-            TargetingContext context = new() { UserId = $"user{user}" };
+            TargetingContext context = new() { UserId = $"user{user}", Groups = [$"group{user % 4}"] };
             enabled.Append(await features.IsEnabledAsync(id, context) ? '+' : '-');
             variants.Append((await features.GetVariantAsync(id, context))?.Configuration?.Value ?? "-");
         }
@@ -103,4 +146,16 @@ internal sealed class FlagApplication(InProcessGroupFixture group) : IDisposable
 internal sealed record FlagResults(string Enabled, string Variants)
 {
     public int Count => Enabled.Count(user => user == '+');
+
+    /// <summary>The state as coordctl names it.</summary>
+    public string State => Count switch { 0 => "off", FlagApplication.Users => "on", _ => "conditional" };
+}
+
+/// <summary>How an application registers Microsoft.FeatureManagement.</summary>
+internal enum FlagShape
+{
+    Root,
+    EarlierSection,
+    OtherSection,
+    MergedById,
 }

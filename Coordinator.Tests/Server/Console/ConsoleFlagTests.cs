@@ -50,6 +50,29 @@ public sealed class ConsoleFlagTests(ChromiumFixture chromium, InProcessGroupFix
     }
 
     [ChromiumFact]
+    public async Task A_rollback_keeps_a_flag_off()
+    {
+        using FlagApplication application = new(group);
+        await group.Client.Configuration.PutAsync($"{application.Prod}Size", "1");
+        long before = (await group.Client.Configuration.SnapshotAsync(application.Prod)).Revision;
+        await group.Client.Configuration.PutAsync($"{application.Prod}Size", "2");
+        await application.StartAsync("""{"FeatureManagement":{"Search":true}}""");
+        await application.RunAsync("flag", "off", "Search", "--prefix", application.Prod);
+
+        IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/config/{Uri.EscapeDataString(application.Prod)}"));
+        await page.GetByRole(AriaRole.Button, new() { Name = "Roll back…" }).ClickAsync();
+        await page.GetByLabel("Revision or time").FillAsync($"{before}");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Preview changes" }).ClickAsync();
+        await Expect(page.GetByText("are not rolled back")).ToContainTextAsync("~flags/Search");
+        await Expect(page.GetByText("Roll back 1 key?")).ToBeVisibleAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Roll back", Exact = true }).ClickAsync();
+
+        await UntilAsync(() => Task.FromResult(application.Configuration["Size"] == "1"));
+        Assert.False(await application.Features.IsEnabledAsync("Search"));
+        await page.CloseAsync();
+    }
+
+    [ChromiumFact]
     public async Task The_editor_says_that_a_setting_was_not_validated()
     {
         using FlagApplication application = new(group);

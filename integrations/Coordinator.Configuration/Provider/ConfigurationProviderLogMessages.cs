@@ -94,6 +94,6 @@ internal static partial class ConfigurationProviderLogMessages
     public static partial void ReportFailed(ILogger log, Exception fault, string prefix);
 
     // The exception's message is omitted, because it can quote a secret.
-    [LoggerMessage(4346, LogLevel.Warning, "The application's feature flags could not be read, because a configuration source threw {ExceptionType}")]
+    [LoggerMessage(4346, LogLevel.Warning, "The application's feature flags could not be read, because their source threw {ExceptionType}")]
     public static partial void FlagsNotRead(ILogger log, string exceptionType);
 }

@@ -288,7 +288,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         ApplicationHostMonitor built = new(host, HostIntegrationServices.In(host, _view));
         _exit.Watch(built);
         if (built.Configuration is IConfigurationRoot root)
-            _published.Follow(root);
+            _published.Follow(root, built.Flags?.Layout);
         built.Hook?.Guard.HostBuilt(host.Services, built.Hook);
         _rollouts.HostBuilt(built, _stopping.Token);
     }

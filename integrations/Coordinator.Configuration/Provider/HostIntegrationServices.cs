@@ -48,6 +48,7 @@ internal sealed class HostIntegrationServices
             as HostIntegrationServices;
         HostIntegrationServices hook = new(services, view, source, first?.Guard ?? new InvalidSettingsGuard());
         services.AddSingleton(hook);
+        OverridingDefinitionSource.AddTo(services);
         if (first is null)
             services.Configure<HealthCheckServiceOptions>(health => health.Registrations.Add(new SettingsHealthCheck(hook).Registration));
         for (int i = 0; i < services.Count; i++)

@@ -15,7 +15,7 @@ internal sealed class FeatureFlagWriteVerifier(CoordinatorConfiguration configur
 
     private FeatureFlagReportReader Reports => new(_store, configuration.Time, isOffline);
 
-    /// <summary>Returns a warning for each imported flag that loses to a source or wins over an override.</summary>
+    /// <summary>Returns a warning for each imported flag that is invalid or conflicts with a source.</summary>
     /// <param name="revision">The revision of the import, or 0 if it changed nothing.</param>
     public async Task<IReadOnlyList<string>> FindWinnersAsync(string prefix, IReadOnlyList<Setting> settings, long revision, CancellationToken cancelled)
     {
@@ -36,7 +36,8 @@ internal sealed class FeatureFlagWriteVerifier(CoordinatorConfiguration configur
                 .Select(id => FeatureFlagPrecedence.FindWinner(flags, id, isInList: false) ?? FeatureFlagPrecedence.FindEarlierTrue(flags, id));
             IEnumerable<string?> ofOverrides = listed.Union(earlier, StringComparer.OrdinalIgnoreCase)
                 .Select(id => FeatureFlagPrecedence.FindEarlierOverride(flags, id));
-            return [.. ofList.Concat(ofEarlier).Concat(ofOverrides).OfType<string>()];
+            IEnumerable<string?> ofMistakes = listed.Union(earlier, StringComparer.OrdinalIgnoreCase).Select(id => FindMistake(flags, id));
+            return [.. ofMistakes.Concat(ofList).Concat(ofEarlier).Concat(ofOverrides).OfType<string>()];
         }
         // The import has been applied, so a failed read must not become its result.
         catch (Exception e) when (e is CoordinatorException or TimeoutException)
@@ -44,6 +45,11 @@ internal sealed class FeatureFlagWriteVerifier(CoordinatorConfiguration configur
             return [$"The effect of the import on the feature flags could not be checked. {e.Message}"];
         }
     }
+
+    private static string? FindMistake(FeatureFlagInventory flags, string id) =>
+        FeatureFlagInstances.Of(id, flags.Reports.Summaries).FirstOrDefault(same => same.Status == Contracts.FeatureFlagStatus.Invalid) is { } invalid
+            ? $"{id} is {invalid}, so checking the flag can throw. {FeatureFlagSwitcher.IdProblem(id) ?? "Correct its definition, or turn it off."}"
+            : null;
 
     private static IEnumerable<string> PathsInEarlierSection(Setting setting) => SettingPath.Of(setting.Path) switch
     {

@@ -24,8 +24,8 @@ internal static class FlagCommands
     public static Command Build() => new(Name, "Lists feature flags and turns them off or on.")
     {
         List(),
-        Switch("off", isOn: false, "Turns a flag off and keeps its definition. Exits with code 1 if another source wins."),
-        Switch("on", isOn: true, "Turns a flag on, with the filters of its definition. Exits with code 1 if another source wins."),
+        Switch("off", isOn: false, "Turns a flag off and keeps its definition. Fails unless the running instances confirm the result."),
+        Switch("on", isOn: true, "Turns a flag on, with the filters of its definition. Fails unless the running instances confirm the result."),
         Switch("reset", isOn: null, "Removes the override that off or on has stored, so that the definition decides again."),
         GlobalOptions.KeyFile,
     };
@@ -72,7 +72,9 @@ internal static class FlagCommands
                 Console.WriteLine(CommandOutputWriter.Printable($"{DescribeWrite(prefix, isOn, result)} {result.Summary}".Trim()));
             await WarnAsync(result.Conflict);
             await WarnAsync(result.Unverified);
-            return result.Conflict is null ? ExitCode.Done : ExitCode.No;
+            if (result.Conflict is not null)
+                return ExitCode.No;
+            return result.IsVerified || result.IsUnused ? ExitCode.Done : ExitCode.Unknown;
         });
         return command;
     }

@@ -2,7 +2,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>The definition of a feature flag that Microsoft.FeatureManagement reads from some settings.</summary>
+/// <summary>The settings that define a feature flag.</summary>
 /// <param name="Path">The section of the definition.</param>
 /// <param name="IsInList">Whether the definition is in feature_management, and not in the earlier schema.</param>
 internal sealed record FeatureFlagDefinition(LayeredSettings Settings, string Id, string Path, bool IsInList)
@@ -32,7 +32,7 @@ internal sealed record FeatureFlagDefinition(LayeredSettings Settings, string Id
             .Where(filter => !string.IsNullOrEmpty(Settings[$"{filter}:name"])),
     ];
 
-    /// <summary>The state of the flag, provided that the definition is valid.</summary>
+    /// <summary>The state that the settings describe. Only the application knows the actual state.</summary>
     public FeatureFlagStatus Status => (IsInList, IsSwitchedOn) switch
     {
         (false, true) => FeatureFlagStatus.On,
@@ -44,27 +44,20 @@ internal sealed record FeatureFlagDefinition(LayeredSettings Settings, string Id
 
     private string FilterList => IsInList ? $"{Path}:conditions:client_filters" : FeatureFlagConventions.ConditionsOf(Path);
 
-    private bool HasStatusOverride => ItemsOf("variants")
-        .Any(variant => Settings[$"{variant}:status_override"] is { Length: > 0 } status && !status.Equals("None", StringComparison.OrdinalIgnoreCase));
+    private bool HasStatusOverride => Settings.ChildNames($"{Path}:variants").Select(name => Settings[$"{Path}:variants:{name}:status_override"])
+        .Any(status => status is { Length: > 0 } && !status.Equals("None", StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Returns the definitions that are in effect, by ID.</summary>
-    /// <param name="section">The section that contains the sections of both schemas. It is usually empty.</param>
-    public static Dictionary<string, FeatureFlagDefinition> ReadAll(LayeredSettings settings, string section = "")
+    /// <summary>Returns the settings of the definition at another path.</summary>
+    /// <param name="isOn">The position of the switch in the copy, or null to leave it unchanged.</param>
+    public Dictionary<string, string?> CopyTo(string target, bool? isOn)
     {
-        Dictionary<string, FeatureFlagDefinition> flags = new(StringComparer.OrdinalIgnoreCase);
-        string earlier = SettingPath.Join(section, FeatureFlagList.EarlierSection), list = SettingPath.Join(section, FeatureFlagList.Path);
-        foreach (string id in settings.ChildNames(earlier))
-            flags[id] = new FeatureFlagDefinition(settings, id, $"{earlier}:{id}", IsInList: false);
+        // The earlier schema has no switch apart from the conditions.
+        bool keepsFields = IsInList || isOn is null || (isOn.Value && Status != FeatureFlagStatus.Off);
+        Dictionary<string, string?> copy = Settings.PathsFrom(Path).Where(path => keepsFields && Settings.SourceOf(path) >= 0)
+            .ToDictionary(path => target + path[Path.Length..], path => Settings[path], StringComparer.OrdinalIgnoreCase);
 
-        // The list wins over the earlier schema, and its last definition of an ID wins over the others.
-        foreach (string name in settings.ChildNames(list))
-        {
-            if (settings[$"{list}:{name}:{FeatureFlagList.Id}"] is { Length: > 0 } id)
-                flags[id] = new FeatureFlagDefinition(settings, id, $"{list}:{name}", IsInList: true);
-        }
-        return flags;
+        if (isOn is { } state && (IsInList || !keepsFields))
+            copy[IsInList ? $"{target}:{FeatureFlagList.Enabled}" : target] = state ? "true" : "false";
+        return copy;
     }
-
-    /// <summary>Returns the paths of the items of a list in the definition.</summary>
-    public IEnumerable<string> ItemsOf(string list) => Settings.ChildNames($"{Path}:{list}").Select(name => $"{Path}:{list}:{name}");
 }

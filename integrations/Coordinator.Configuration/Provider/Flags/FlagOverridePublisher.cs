@@ -18,6 +18,7 @@ internal sealed class FlagOverridePublisher(
     private MergedSettings _published = new();
     private IDisposable[] _subscriptions = [];
     private bool _isDisposed;
+    private volatile FeatureFlagLayout _layout = FeatureFlagLayout.Default;
 
     public void Publish(MergedSettings stored)
     {
@@ -42,8 +43,10 @@ internal sealed class FlagOverridePublisher(
 
     /// <summary>Starts to follow the other sources.</summary>
     /// <param name="root">The configuration that contains the provider, if it has become known.</param>
-    public void Follow(IConfigurationRoot? root = null)
+    /// <param name="layout">The layout of the application's flags, if it has become known.</param>
+    public void Follow(IConfigurationRoot? root = null, FeatureFlagLayout? layout = null)
     {
+        _layout = layout ?? _layout;
         earlier.Root = root ?? earlier.Root;
         IDisposable[] subscriptions = earlier.Root is { } known
             ? [ChangeToken.OnChange(known.GetReloadToken, Refresh)]
@@ -92,13 +95,13 @@ internal sealed class FlagOverridePublisher(
         LayeredSettings.Layer stored = new(own, _stored);
         try
         {
-            return FeatureFlagOverrideApplier.Apply(new LayeredSettings([.. earlier.Before(own).Select(LayeredSettings.LayerOf), stored]));
+            return FeatureFlagOverrideApplier.Apply(new LayeredSettings([.. earlier.Before(own).Select(LayeredSettings.LayerOf), stored]), _layout);
         }
         // A source that cannot list its settings must not keep the application from receiving other changes.
         catch (Exception e)
         {
             failures.Log(e);
-            return FeatureFlagOverrideApplier.Apply(new LayeredSettings([stored]));
+            return FeatureFlagOverrideApplier.Apply(new LayeredSettings([stored]), _layout);
         }
     }
 }

@@ -7,20 +7,19 @@ namespace Coordinator.Configuration.Provider;
 internal static class HiddenFlagDefinitionFinder
 {
     /// <summary>Returns the latest hidden definition, or null if the flag is no plain false or hides nothing.</summary>
-    /// <param name="section">The section that contains the sections of both schemas. It is usually empty.</param>
-    public static FeatureFlagDefinition? Find(FeatureFlagDefinition flag, string section)
+    public static FeatureFlagDefinition? Find(FeatureFlagDefinition flag, LayeredSettings settings, FeatureFlagLayout layout)
     {
         if (!IsPlainFalse(flag))
             return null;
 
-        IReadOnlyList<LayeredSettings.Layer> layers = flag.Settings.Layers;
+        IReadOnlyList<LayeredSettings.Layer> layers = settings.Layers;
         for (int last = layers.Count - 1; last >= 0; last--)
         {
             if (!flag.IsInList && FindOutdatedConditions(layers[last], flag) is { } outdated)
                 return outdated;
 
-            FeatureFlagDefinition? earlier = FeatureFlagDefinition.ReadAll(new LayeredSettings([.. layers.Take(last)]), section).GetValueOrDefault(flag.Id);
-            if (earlier is not null && earlier.IsInList == flag.IsInList && !IsPlainFalse(earlier))
+            FeatureFlagDefinition? earlier = layout.Locate(new LayeredSettings([.. layers.Take(last)])).GetValueOrDefault(flag.Id);
+            if (earlier is not null && (layout.MergesBothSchemas || earlier.IsInList == flag.IsInList) && !IsPlainFalse(earlier))
                 return earlier;
         }
         return null;

@@ -19,13 +19,22 @@ internal sealed class LayeredSettings(IReadOnlyList<LayeredSettings.Layer> layer
     /// <summary>Returns the current settings of a provider.</summary>
     public static Layer LayerOf(IConfigurationProvider provider) => new(provider, (provider as CoordinatorConfigurationProvider)?.Current);
 
+    /// <summary>Returns the current settings of a configuration.</summary>
+    public static LayeredSettings Of(IConfigurationRoot root) => new([.. ProvidersOf(root).Select(LayerOf)]);
+
+    /// <summary>Returns the settings before any override of a feature flag is applied.</summary>
+    public LayeredSettings WithoutOverrides() => new([.. layers.Select(layer => layer.WithoutOverrides())]);
+
+    /// <summary>Returns the settings of one layer. The other layers are empty, but keep their indexes.</summary>
+    public LayeredSettings Only(Layer kept) => new([.. layers.Select(layer => layer == kept ? layer : layer with { Stored = new MergedSettings() })]);
+
     /// <summary>Returns the index of the layer that defines or hides a path, or -1.</summary>
     public int SourceOf(string path) => Find(path).Source;
 
     /// <summary>Returns the names of the children of a section, sorted as .NET sorts them.</summary>
     public IReadOnlyList<string> ChildNames(string section) =>
     [
-        .. layers.Aggregate(Enumerable.Empty<string>(), (earlier, layer) => layer.ChildNames(earlier, section))
+        .. layers.Aggregate(Enumerable.Empty<string>(), (earlier, layer) => layer.ChildNames(earlier, section.Length > 0 ? section : null))
             .Distinct(StringComparer.OrdinalIgnoreCase).Order(ConfigurationKeyComparer.Instance),
     ];
 
@@ -61,7 +70,7 @@ internal sealed class LayeredSettings(IReadOnlyList<LayeredSettings.Layer> layer
             ? Provider.TryGet(path, out value)
             : Stored.TryGetValue(path, out value) || Stored.IsWhole(SettingPath.ParentOf(path));
 
-        public IEnumerable<string> ChildNames(IEnumerable<string> earlier, string section) => Stored is null
+        public IEnumerable<string> ChildNames(IEnumerable<string> earlier, string? section) => Stored is null
             ? Provider.GetChildKeys(earlier, section)
             : Stored.ChildNames(section).Concat(Stored.IsWhole(section) ? [] : earlier);
     }

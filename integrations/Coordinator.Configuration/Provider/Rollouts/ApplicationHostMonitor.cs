@@ -37,7 +37,8 @@ internal sealed class ApplicationHostMonitor(IHost host, HostIntegrationServices
 
     public IConfiguration? Configuration { get; } = host.Services.GetService<IConfiguration>();
 
-    public FeatureFlagRules FlagRules { get; } = new(hook is null ? null : CustomFilterFinder.AliasesIn(hook.Services));
+    /// <summary>The host's feature flags, or null if it has not registered Microsoft.FeatureManagement.</summary>
+    public ApplicationFeatureFlags? Flags { get; } = ApplicationFeatureFlags.Of(host.Services);
 
     public HostIntegrationServices? Hook => hook;
 

@@ -9,15 +9,19 @@ namespace Coordinator.Configuration.Provider;
 /// </summary>
 internal sealed class FeatureFlagReporter(IRolloutTarget own, FlagReadFailureLogger failures)
 {
+    /// <summary>How long a report waits for a custom provider of definitions.</summary>
+    private static readonly TimeSpan ProviderTimeout = TimeSpan.FromSeconds(2);
+
     private readonly Lock _gate = new();
     private (ApplicationHostMonitor Host, IChangeToken Token, ReportInstance Flags)? _known;
     private FeatureFlagReport? _reported;
     private long _revision;
+    private Task<FeatureFlagReport>? _verifying;
 
     /// <summary>Records that the application has been notified of all changes up to a revision.</summary>
     public void Applied(long revision) => Interlocked.Exchange(ref _revision, revision);
 
-    /// <summary>Returns whether the states differ from those in the last report.</summary>
+    /// <summary>Returns whether the settings of the flags have changed since the last report.</summary>
     public bool HasChanged(ApplicationHostMonitor? host)
     {
         lock (_gate)
@@ -35,8 +39,39 @@ internal sealed class FeatureFlagReporter(IRolloutTarget own, FlagReadFailureLog
             _reported = flags.Flags;
             report.MergeFrom(flags);
         }
+
+        // The application's code must not run under the lock, which its change notifications need.
+        if (report.Flags is { } described && host is { Flags: { } application, Configuration: IConfigurationRoot root })
+            report.Flags = Verify(described, application, root);
         report.Flags?.Revision = revision;
     }
+
+    /// <summary>Returns the states that the application reports, or null if they are unknown.</summary>
+    private FeatureFlagReport? Verify(FeatureFlagReport described, ApplicationFeatureFlags application, IConfigurationRoot root)
+    {
+        // Reports are sent one at a time. An unresponsive provider gets no further requests.
+        if (_verifying is { IsCompleted: false })
+            return null;
+        try
+        {
+            LayeredSettings settings = LayeredSettings.Of(root);
+            _verifying = new FeatureFlagReportVerifier(application, settings, IndexIn(settings)).VerifyAsync(described);
+            return _verifying.WaitAsync(ProviderTimeout).GetAwaiter().GetResult();
+        }
+        // The host has stopped.
+        catch (ObjectDisposedException)
+        {
+            return null;
+        }
+        // A failing provider must not prevent the report.
+        catch (Exception e)
+        {
+            failures.Log(e);
+            return null;
+        }
+    }
+
+    private int IndexIn(LayeredSettings settings) => settings.Layers.ToList().FindIndex(layer => ReferenceEquals(layer.Provider, own));
 
     /// <summary>
     /// Returns the fields about flags. They are computed again only after the configuration has changed.
@@ -54,12 +89,15 @@ internal sealed class FeatureFlagReporter(IRolloutTarget own, FlagReadFailureLog
     {
         try
         {
-            List<LayeredSettings.Layer> layers = [.. LayeredSettings.ProvidersOf(root).Select(LayeredSettings.LayerOf)];
-            int index = layers.FindIndex(layer => ReferenceEquals(layer.Provider, own));
-            string[] ids = [.. layers.Where((_, i) => i != index).SelectMany(IdsOf).Distinct()];
+            LayeredSettings settings = LayeredSettings.Of(root);
+            int index = IndexIn(settings);
+            string[] ids = [.. settings.Layers.Where((_, i) => i != index).SelectMany(IdsOf).Distinct()];
+
+            LayeredSettings read = host.Flags is { AppliesOverrides: true } ? settings.WithoutOverrides() : settings;
+            FeatureFlagStateReader reader = new(read, index, host.Flags?.Layout ?? FeatureFlagLayout.Default);
 
             // A configuration that has replaced this provider no longer follows its revision.
-            ReportInstance flags = new() { Flags = index < 0 ? null : FeatureFlagStateReader.Read(new LayeredSettings(layers), index, host.FlagRules) };
+            ReportInstance flags = new() { Flags = index < 0 ? null : reader.Read() };
             flags.FeatureFlags.AddRange(ids.Where(id => ResourceName.LabelProblem(id) is null).Take(ClusterRules.MaxReportedFlags));
             flags.ListsFeatureFlags = flags.FeatureFlags.Count == ids.Length;
             return flags;

@@ -14,7 +14,7 @@ namespace Coordinator.Configuration.Provider;
 /// sources share this object, so each draft is validated once. This class is thread-safe.
 /// </summary>
 internal sealed class HostConfigurationValidator(
-    OptionsValidationRunner options, FeatureFlagRules flags, IReadOnlyList<IRolloutTarget> sources, IConfiguration? settings, ILogger? log)
+    OptionsValidationRunner options, ApplicationFeatureFlags? flags, IReadOnlyList<IRolloutTarget> sources, IConfiguration? settings, ILogger? log)
 {
     /// <summary>More problems would not fit in a report.</summary>
     public const int MaxProblems = 50;
@@ -27,7 +27,7 @@ internal sealed class HostConfigurationValidator(
 
     public static HostConfigurationValidator Of(IHost host, HostIntegrationServices hook) => OfHosts.GetValue(
         host, _ => new HostConfigurationValidator(
-            new OptionsValidationRunner(host.Services, hook), new FeatureFlagRules(CustomFilterFinder.AliasesIn(hook.Services)),
+            new OptionsValidationRunner(host.Services, hook), ApplicationFeatureFlags.Of(host.Services),
             [.. host.Services.GetServices<HostIntegrationServices>().Select(one => one.Source)], host.Services.GetService<IConfiguration>(),
             host.Services.GetService<ILoggerFactory>()?.CreateLogger(ConfigurationProviderLogMessages.Category)));
 
@@ -84,7 +84,9 @@ internal sealed class HostConfigurationValidator(
         IReadOnlyList<OptionsProblem> after = await options.FindProblemsAsync(previews, source => source.After).ConfigureAwait(false);
         IEnumerable<string> secrets = SecretRedactor.SecretsOf(settings, log)
             .Concat(sources.SelectMany(source => source.Secrets)).Concat(previews.SelectMany(preview => preview.Before.Secrets.Value));
-        (IReadOnlyList<string> addedToFlags, IReadOnlyList<string> remainingInFlags) = FeatureFlagDraftValidator.Validate(settings, previews, flags);
+        (IReadOnlyList<string> addedToFlags, IReadOnlyList<string> remainingInFlags) = flags is null
+            ? ([], [])
+            : new FeatureFlagDraftValidator(flags, text => ValidationErrorRedactor.Redact(text, changes, secrets)).Validate(settings, previews);
         string problem = Describe(after.Except(before), addedToFlags);
         return problem.Length > 0 ? new ValidationResult(problem) : new ValidationResult
         {

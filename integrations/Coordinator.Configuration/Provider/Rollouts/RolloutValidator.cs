@@ -1,4 +1,5 @@
 using Coordinator.Client.Rollouts;
+using Coordinator.Client.Settings;
 
 namespace Coordinator.Configuration.Provider;
 
@@ -50,7 +51,11 @@ internal sealed class RolloutValidator(IRolloutTarget settings, ConfigurationPro
         if (host is null)
             return new ValidationResult(Skipped: NoHost);
 
-        IReadOnlyList<string> problems = FeatureFlagDraftValidator.Validate(host.Configuration, [preview], host.FlagRules).Added;
+        IEnumerable<string> secrets = SecretRedactor.SecretsOf(host.Configuration, null).Concat(settings.Secrets);
+        IReadOnlyList<string> problems = host.Flags is null
+            ? []
+            : new FeatureFlagDraftValidator(host.Flags, text => ValidationErrorRedactor.Redact(text, step.Rollout.Changes, secrets))
+                .Validate(host.Configuration, [preview]).Added;
         return problems.Count > 0
             ? new ValidationResult(string.Join(' ', problems.Take(HostConfigurationValidator.MaxProblems)))
             : new ValidationResult(Skipped: NoRegistrations);
