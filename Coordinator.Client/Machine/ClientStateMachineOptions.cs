@@ -100,10 +100,10 @@ internal sealed record ClientStateMachineOptions
     public TimeSpan MaxWindDownResponse => Max(ResponseTimeout, TimeSpan.FromSeconds(2.5));
 
     /// <summary>
-    /// The maximum delay between connections while a grant winds down. The outage has already raised the backoff, which
-    /// would otherwise delay every redirect on the way to the new leader.
+    /// The maximum delay between connections while a session is alive or a grant winds down. The redirects during an
+    /// election raise the backoff, which would otherwise use up the session's remaining time.
     /// </summary>
-    public TimeSpan MaxWindDownBackoff => Min(MaxBackoff, TimeSpan.FromMilliseconds(250));
+    public TimeSpan MaxHolderBackoff => Min(MaxBackoff, TimeSpan.FromMilliseconds(250));
 
     /// <summary>
     /// The maximum expected delay of a timer tick. A longer delay shows that the client process was paused.

@@ -81,7 +81,7 @@ public sealed class LeaseTests
         _host.PassTicking(ClientStateMachineHost.Validity);
         Assert.Single(_host.LostLeases);
         _host.Submit(new QueryOperation(new Query()));
-        _host.PassTicking(_host.Options.MaxWindDownBackoff);
+        _host.PassTicking(_host.Options.MaxHolderBackoff);
         _host.Connect();
         Assert.Equal(isRenewed, _host.Sent.Any(frame => frame.Command?.RenewLease?.LeaseId == 42));
         Assert.DoesNotContain(_host.Sent, frame => frame.Command?.ReleaseLease is not null);

@@ -92,12 +92,15 @@ public sealed class RetryTests
         Assert.IsType<CallResult.Responded>(_host.Completed[caller]);
     }
 
-    [Fact]
-    public void Redirects_do_not_delay_the_reconnection_of_a_session_that_winds_down()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Redirects_do_not_delay_the_reconnection_of_a_session(bool windsDown)
     {
         ClientStateMachineHost host = new(1024, "http://one", "http://two");
         host.AcquireNow();
-        host.Pass(ClientStateMachineHost.Ttl);
+        if (windsDown)
+            host.Pass(ClientStateMachineHost.Ttl);
         host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "a" } }));
         host.Disconnect();
 

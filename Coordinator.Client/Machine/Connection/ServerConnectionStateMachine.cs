@@ -365,7 +365,13 @@ internal sealed class ServerConnectionStateMachine(
 
         // There is no delay until every endpoint has been tried once, so that the client switches servers immediately.
         int retry = _failures - options.Endpoints.Count;
-        _notBefore = clock.Monotonic + (retry > 0 ? LimitDuringWindDown(backoff.DelayBefore(retry), options.MaxWindDownBackoff) : TimeSpan.Zero);
+        _notBefore = clock.Monotonic + (retry > 0 ? DelayBefore(retry) : TimeSpan.Zero);
+    }
+
+    private TimeSpan DelayBefore(int retry)
+    {
+        TimeSpan delay = backoff.DelayBefore(retry);
+        return sessions.IsAnyAlive || windDowns.IsAny ? Earlier(delay, options.MaxHolderBackoff) : delay;
     }
 
     /// <summary>Stops connecting permanently, when the client shuts down.</summary>

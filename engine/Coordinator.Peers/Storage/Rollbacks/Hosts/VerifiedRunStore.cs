@@ -1,4 +1,3 @@
-using Coordinator.Grains.Storage;
 using Coordinator.Replica.Failover;
 using Npgsql;
 
