@@ -360,7 +360,9 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
         {
             try
             {
-                string text = new FileInfo(file) is { Length: > 0, Name: not "settings.env" } ? await File.ReadAllTextAsync(file, Encoding.Latin1) : "";
+                // A running host locks the file with its count.
+                bool isSearched = new FileInfo(file) is { Length: > 0, Name: not "settings.env", Extension: not ".host" };
+                string text = isSearched ? await File.ReadAllTextAsync(file, Encoding.Latin1) : "";
                 hasValues |= file.StartsWith(Server.SocketFolder, StringComparison.Ordinal) && text.Contains(Visible, StringComparison.Ordinal);
                 Search(file, text);
             }

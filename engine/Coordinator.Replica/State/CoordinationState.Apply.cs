@@ -327,7 +327,8 @@ internal sealed partial class CoordinationState
                 Holdings.ExtendGracePeriod(EntryApplyContext.After(context.LogTimeUs, command.ReportDatabaseRuns.GrantDelayUs));
                 return new ApplyResult(Nothing, 0);
             case Command.OperationOneofCase.ReportDatabaseRuns:
-                if (DatabaseRuns.Record(command.ReportDatabaseRuns, Membership, Math.Max(PublicIndex, Revision)) is { } target)
+                bool followsDataLoss = Holdings.RequestGrace.EndUs != 0;
+                if (DatabaseRuns.Record(command.ReportDatabaseRuns, Membership, Math.Max(PublicIndex, Revision), followsDataLoss) is { } target)
                     JumpTo(target);
 
                 return new ApplyResult(Nothing, 0);

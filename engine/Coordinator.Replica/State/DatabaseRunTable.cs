@@ -21,17 +21,20 @@ internal sealed class DatabaseRunTable
     /// <summary>The limit for a wrong clock. It leaves room below 2^53, where JavaScript numbers are exact.</summary>
     public const long MaxClockUs = 1L << 52;
 
-    /// <summary>For how long a new or recovered state, which starts at the clock, needs no jump.</summary>
+    /// <summary>For how long a new state, which starts at the clock, needs no jump.</summary>
     public const long NewStateUs = 60_000_000;
 
     private readonly SortedDictionary<long, ulong> _runs = [];
 
     /// <summary>Records a report.</summary>
     /// <param name="highest">The highest index or revision that the group is known to have issued.</param>
+    /// <param name="followsDataLoss">
+    /// Whether the group has recovered from data loss. A second restore can return to the state that it recovered.
+    /// </param>
     /// <returns>The number from which the group continues, or <see langword="null"/> if it does not jump.</returns>
-    public long? Record(ReportDatabaseRuns report, GroupMembership membership, long highest)
+    public long? Record(ReportDatabaseRuns report, GroupMembership membership, long highest, bool followsDataLoss)
     {
-        bool isNewState = _runs.Count == 0 && report.UnixUs < highest + NewStateUs;
+        bool isNewState = _runs.Count == 0 && !followsDataLoss && report.UnixUs < highest + NewStateUs;
         bool mightHaveLostCommits = !isNewState && report.Runs.Any(peer => MightHaveLostCommits(peer, report.StartsTerm));
 
         foreach (PeerDatabaseRun peer in report.Runs)
