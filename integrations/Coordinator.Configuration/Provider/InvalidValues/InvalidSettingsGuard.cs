@@ -212,7 +212,7 @@ internal sealed class InvalidSettingsGuard
     }
 
     /// <summary>Logs the stored values of a source that are rejected for the first time.</summary>
-    private void LogRejections(AcceptedSettings source, StoredSettings[] stored, int at, Outcome outcome)
+    private static void LogRejections(AcceptedSettings source, StoredSettings[] stored, int at, Outcome outcome)
     {
         CandidateSettings settings = stored[at].Settings;
         string[] rejected = [.. settings.KeysDifferentFrom(outcome.Settings[at])];
