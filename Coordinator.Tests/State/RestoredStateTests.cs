@@ -134,9 +134,11 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Snapshot_is_rejected_if_it_has_both_a_lock_holder_and_an_active_grace_period()
+    public void Snapshot_below_level_16_is_rejected_if_it_has_both_a_lock_holder_and_an_active_grace_period()
     {
-        StateGroup group = Lively(out _);
+        StateGroup group = new(CoordinationState.Create(
+            StateSettings.Default, StateGroup.Membership(), 1, new Term(1), featureLevel: FeatureLevels.ReplicatedJumps - 1));
+        group.Acquire(group.Create(ttl: 30 * StateGroup.Second), "lock");
         group.State.Holdings.SetGracePeriod(group.State.LogTimeUs + GracePeriodUs, leasesUntilUs: 0);
         var rejected = Assert.Throws<InvalidDataException>(() => group.Copy());
         Assert.Contains("granted during the grace period", rejected.Message, StringComparison.Ordinal);
