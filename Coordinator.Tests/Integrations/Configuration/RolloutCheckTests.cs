@@ -184,14 +184,21 @@ public sealed class RolloutCheckTests(InProcessGroupFixture group) : IClassFixtu
     public async Task An_options_snapshot_never_contains_half_of_a_transaction()
     {
         await Stored.Transaction().Then(Step.Put("half/Name", "old"), Step.Put("half/City", "old")).ExecuteAsync();
-        using SemaphoreSlim begun = new(0), resumed = new(0);
+        using SemaphoreSlim begun = new(0), resumed = new(0), pausesNext = new(0);
         using IHost host = await BuildAsync("half", services => services.AddOptions<ShopOptions>().Configure<IConfiguration>((shop, settings) =>
         {
             shop.Name = settings["Name"];
-            begun.Release();
-            Assert.True(resumed.Wait(WaitTimeout));
+
+            // The validation of stored values runs this delegate too.
+            if (pausesNext.Wait(TimeSpan.Zero))
+            {
+                begun.Release();
+                Assert.True(resumed.Wait(WaitTimeout));
+            }
+
             shop.City = settings["City"];
         }));
+        pausesNext.Release();
         using IServiceScope scope = host.Services.CreateScope();
         Task<ShopOptions> binding = Task.Run(() => scope.ServiceProvider.GetRequiredService<IOptionsSnapshot<ShopOptions>>().Value);
         Assert.True(await begun.WaitAsync(WaitTimeout));

@@ -69,6 +69,7 @@ internal partial class GroupGateway
     private async Task<CommandAnswer> ProposeAsync(Command command, PeerLoop leader, RequestOrigin origin, CancellationToken abandoned)
     {
         var future = new AwaitableCommand(command);
+        long gracePeriodEndMs = leader.Status.HeldBackUntilMs;
         if (!leader.TryPost(future))
             return Rejected(FullCode, OverloadedText);
 
@@ -77,7 +78,7 @@ internal partial class GroupGateway
             : await future.Response.WaitAsync(abandoned);
 
         // A wait that the gateway cancels during the grace period met no holder, so it ends as a wait that expires.
-        if (response.Result?.Error == ErrorCode.LockNotAcquired && command.AcquireLock is { WaitUs: > 0 } && leader.Status.HeldBackUntilMs > 0)
+        if (response.Result?.Error == ErrorCode.LockNotAcquired && command.AcquireLock is { WaitUs: > 0 } && IsInGracePeriod(leader, gracePeriodEndMs))
             response.Result = new CommandResult { Error = ErrorCode.GrantsHeldBack };
         if (response.Result?.Error == ErrorCode.GrantsHeldBack && DescribeGracePeriod(leader) is { } grace)
             response.Message = grace;
@@ -86,6 +87,11 @@ internal partial class GroupGateway
 
         return response;
     }
+
+    /// <summary>Includes the entry that ends the period, which ends due waits before it serves any waiter.</summary>
+    /// <param name="knownEndMs">The end of the period when the request arrived, or 0.</param>
+    private bool IsInGracePeriod(PeerLoop leader, long knownEndMs) =>
+        leader.Status.HeldBackUntilMs > 0 || (_time.GetUtcNow() - DateTimeOffset.FromUnixTimeMilliseconds(knownEndMs)).Duration() < TimeSpan.FromSeconds(1);
 
     private static string? DescribeGracePeriod(PeerLoop leader) => GracePeriodText.Of(
         GroupStatusBuilder.TimeOf(leader.Status.HeldBackUntilMs), GroupStatusBuilder.TimeOf(leader.Status.LeasesHeldBackUntilMs),
