@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Simulation;
 /// <summary>Tests the judge of work, and runs the seeds that use it.</summary>
 public sealed class WorkSimulationTests
 {
-    private const int Seeds = 40;
+    private const int Seeds = 80;
 
     private readonly List<PermittedOverlap> _counted = [];
     private readonly WorkJudge _judge;
