@@ -112,7 +112,7 @@ public sealed class HostRegistrationTests
     }
 
     [Fact]
-    public void A_peer_accepts_the_answer_of_a_marker_directory_on_a_run_that_it_has_missed()
+    public void A_peer_accepts_the_confirmation_of_a_marker_directory_on_a_run_that_it_has_missed()
     {
         Exchange(_other, _primary);
         _exited[_other.Id] = 0;
@@ -260,7 +260,7 @@ public sealed class HostRegistrationTests
     [InlineData(0, false, "Continue")]
     [InlineData(1, false, "Wait")]
     [InlineData(0, true, "Wait")]
-    public void A_marker_directory_answers_for_an_exited_host_with_the_stored_count_on_the_same_timeline(long count, bool isPromoted, string expected)
+    public void A_marker_directory_confirms_for_an_exited_host_with_the_stored_count_on_the_same_timeline(long count, bool isPromoted, string expected)
     {
         Exchange(_other, _primary);
         _exited[_other.Id] = count;

@@ -58,7 +58,7 @@ public sealed class RestoreContractTests(PostgresServer server, ITestOutputHelpe
         RunAsync(host, history => history.RevertToHotSnapshotAsync());
 
     [Fact]
-    public Task A_data_folder_answers_for_an_instance_that_stopped_during_an_outage() =>
+    public Task A_data_folder_confirms_for_an_instance_that_stopped_during_an_outage() =>
         RunAsync(RestoreHost.ApplicationThroughDatabase, history => history.StopDuringOutageAsync());
 
     [Fact]

@@ -263,6 +263,11 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         if (!_options.Optional)
         {
             _timeout.Renew(_endpoints);
+
+            // A longer wait or a start without settings does not repair a value that cannot be decrypted.
+            if (reason is CoordinatorException { Code: ErrorCodes.Internal })
+                throw new InvalidOperationException($"The settings under \"{_prefix}\" could not be read from {_endpoints}. {reason.Message}{noCopy}", reason);
+
             string hint = _clientOptions.Endpoints.Count > 0 ? ""
                 : "That is the default endpoint. If this application hosts Coordinator, add this source after AddCoordinator(\"connection name\") "
                 + "or the silo's UseCoordinator(\"connection name\"). In an Orleans client, add it after builder.UseOrleansClient. ";

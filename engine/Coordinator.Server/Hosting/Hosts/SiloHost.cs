@@ -183,10 +183,11 @@ internal abstract class SiloHost : IAsyncDisposable
                 return new StartupException(ExitCode.NoPostgres, e.Message, e);
             case NpgsqlException or TimeoutException or SocketException:
                 NpgsqlConnectionStringBuilder parts = new(connectionString);
+                string repair = e is PostgresException { SqlState: PostgresErrorCodes.InvalidCatalogName } ? "Create the database" : "Start PostgreSQL";
                 return new StartupException(
                     ExitCode.NoPostgres,
                     $"Cannot use database {parts.Database} on the PostgreSQL server at {parts.Host}:{parts.Port}: "
-                    + $"{e.Message} Start PostgreSQL, or correct ConnectionStrings__Coordinator.",
+                    + $"{e.Message.TrimEnd('.')}. {repair}, or correct ConnectionStrings__Coordinator.",
                     e);
             default:
                 return null;

@@ -132,7 +132,7 @@ internal sealed class HostRegistration(Guid id, string name)
     /// <summary>Returns for how long a host that no record shows can still have sessions of a former run.</summary>
     public TimeSpan GetGrantDelay(TimeSpan now) => _formerSessionsEnd > now ? _formerSessionsEnd - now : TimeSpan.Zero;
 
-    /// <summary>Returns the new records of the hosts for which their marker directory answers.</summary>
+    /// <summary>Returns the new records of the hosts for which their marker directory confirms the run.</summary>
     private static IEnumerable<HostRecord> ConfirmExitedHosts(HostReading reading) =>
         from record in reading.Unconfirmed
         where reading.ExitedCounts.TryGetValue(record.Id, out long count) && reading.CanConfirm(record, count)
