@@ -87,6 +87,9 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
         Assert.DoesNotContain(
             status["groups"]![0]!["peers"]!.AsArray(),
             peer => peer!["state"]!.GetValue<string>() is "stopped" or "quarantined");
+
+        // The grace period after the last restart would otherwise delay the locks of the next test.
+        await using LockHandle granted = await client.Locks.AcquireAsync("after-restarts", WaitTimeout);
     }
 
     [Fact]
