@@ -89,7 +89,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
             peer => peer!["state"]!.GetValue<string>() is "stopped" or "quarantined");
 
         // The grace period after the last restart would otherwise delay the locks of the next test.
-        await using LockHandle granted = await client.Locks.AcquireAsync("after-restarts", WaitTimeout);
+        await using LockHandle granted = await client.Locks.AcquireAsync("after-restarts", TimeSpan.FromSeconds(60));
     }
 
     [Fact]
