@@ -182,8 +182,8 @@ public sealed class CoordinatorClientOptions
     internal Func<Uri, CoordinatorClientOptions, CancellationToken, Task<IMessageChannel>>? OpenSocket { get; set; }
 
     /// <summary>
-    /// Opens a connection to an endpoint from <see cref="ILocalServer.Route"/>, and returns null for any other
-    /// endpoint. The delegate receives the limit and the callback of <see cref="BlockingSocketStream"/>.
+    /// Opens a stream to another instance, or returns null if <see cref="OpenSocket"/> serves the endpoint. The
+    /// delegate receives the limit and the callback of <see cref="BlockingSocketStream"/>.
     /// </summary>
     internal Func<Uri, TimeSpan, Action, CancellationToken, IMessageSocket?>? OpenRoute { get; set; }
 

@@ -140,11 +140,10 @@ public static class CoordinatorHostApplicationBuilderExtensions
         builder.Services.AddOptions<CoordinatorClientOptions>()
             .PostConfigure<InApplicationSiloHost, InstanceAvailabilityTracker>((options, silo, availability) =>
             {
-                InApplicationClusterAccessor.Connect(options, silo.OpenSocketAsync);
+                InApplicationClusterAccessor.Connect(options, silo.OpenSocketAsync, availability.OpenRoute);
                 availability.TakeoverProver = silo.TakeoverProver;
                 availability.ReadClientName = () => options.ClientName;
                 options.LocalServer = availability;
-                options.OpenRoute = availability.OpenRoute;
             });
         return builder;
     }

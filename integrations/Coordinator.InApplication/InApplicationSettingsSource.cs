@@ -17,7 +17,8 @@ namespace Coordinator.InApplication;
 
 /// <summary>
 /// Provides Coordinator settings to the application's configuration. Before the application's host is built, the
-/// settings are read directly from the database. Once this instance's silo is running, they are read from the silo.
+/// settings are read directly from the database. They then come from the primary instance while this instance joins,
+/// and from this instance's silo afterward.
 /// </summary>
 /// <param name="read">Returns the options that are known without the application's services.</param>
 /// <param name="services">The application's service collection, before the service provider is built.</param>
@@ -38,9 +39,6 @@ internal sealed class InApplicationSettingsSource(
     /// <summary>Returns the connection strings of the peers' own databases, if the peers do not share one.</summary>
     public Func<IEnumerable<string>> ReadPeerDatabases { get; init; } = () => [];
 
-    /// <summary>Whether the application's configuration has a source that reads these settings.</summary>
-    public bool IsUsed { get; private set; }
-
     public bool IsResettable => environment.IsDevelopmentOrTest();
 
     public bool IsDevelopment => environment?.IsDevelopment() == true;
@@ -50,6 +48,8 @@ internal sealed class InApplicationSettingsSource(
         IsResettable = IsResettable,
         HasSeveralPeers = IsInApplicationSilo,
         SecretKeys = () => _interfaces.Secrets.Keys,
+        OpenWhileJoining = (_, maxStall, stalled, aborted) =>
+            _running.Task.WaitAsync(aborted).GetAwaiter().GetResult().OpenWhileJoining(maxStall, stalled, aborted),
     };
 
     public InstanceEnvironment ReadEnvironment(IConfiguration current) => new CoordinatorSectionBinder(current).ReadEnvironment(environment);
@@ -64,7 +64,6 @@ internal sealed class InApplicationSettingsSource(
     private void Prepare()
     {
         read();
-        IsUsed = true;
         HttpInterfaceOptions interfaces = new OptionsFactory<HttpInterfaceOptions>(
             Instances<IConfigureOptions<HttpInterfaceOptions>>(), Instances<IPostConfigureOptions<HttpInterfaceOptions>>()).Create(Options.DefaultName);
         interfaces.Secrets.Bind(configuration);

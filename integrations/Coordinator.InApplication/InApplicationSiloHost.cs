@@ -76,7 +76,7 @@ internal sealed class InApplicationSiloHost(
 
     /// <summary>
     /// Starts the silo before the application's own hosted services, so that locks and settings are available to them.
-    /// An instance without settings continues as soon as it has reached the primary instance.
+    /// The application continues as soon as this instance has reached the primary instance.
     /// If the database is unusable, or the silo is not ready within <see cref="InstanceLifecycle.MaxStart"/>,
     /// application startup continues and the first requests wait instead. With
     /// <see cref="InstanceOptions.StartInBackground"/>, application startup continues immediately.
@@ -96,11 +96,13 @@ internal sealed class InApplicationSiloHost(
         {
             ValidateConfiguration();
             Start();
-            _backgroundStart = CompleteStartAsync(_stopping.Token);
+            Task settled = availability.WaitForStartAsync(_stopping.Token);
+            Task usable = FollowSettingsAsync(settled);
+            _backgroundStart = Task.WhenAll(settled, usable);
             if (options.Value.StartInBackground)
                 return;
 
-            await await Task.WhenAny(_backgroundStart, lifecycle.Joining).WaitAsync(cancellationToken);
+            await usable.WaitAsync(cancellationToken);
             _rejection?.Throw();
         }
         catch (Exception e) when (e is OptionsValidationException or InstanceRejectedException)
@@ -117,7 +119,7 @@ internal sealed class InApplicationSiloHost(
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         if (!_stopping.IsCancellationRequested)
-            FailoverJitWarmUp.Start(lifecycle, () => _database?.Messages is null, new ExceptionSafeLogger(_log));
+            FailoverJitWarmUp.Start(lifecycle, availability, () => _database?.Messages is null, new ExceptionSafeLogger(_log));
         return Task.CompletedTask;
     }
 
@@ -194,10 +196,10 @@ internal sealed class InApplicationSiloHost(
         _isValidated = true;
     }
 
-    /// <summary>Waits for the silo for a limited time, and then lets the settings follow it.</summary>
-    private async Task CompleteStartAsync(CancellationToken cancellationToken)
+    /// <summary>Waits for the silo or the primary instance, and then lets the settings follow the cluster.</summary>
+    private async Task FollowSettingsAsync(Task settled)
     {
-        await availability.WaitForStartAsync(cancellationToken);
+        await await Task.WhenAny(settled, lifecycle.Joining);
         settings.Follow(availability);
     }
 
@@ -278,8 +280,7 @@ internal sealed class InApplicationSiloHost(
                 run ??= new InstanceSiloRunner(
                     options.Value, environment, interfaces.Value, sessionTtl, Database, lifecycle, availability, loggers, _stopping.Token)
                 {
-                    // Settings and their rollouts need the silo.
-                    ServesWhileJoining = !settings.IsUsed,
+                    ServesWhileJoining = true,
                 };
                 await run.RunAttemptAsync(admitted: () => _rejection = null);
             }

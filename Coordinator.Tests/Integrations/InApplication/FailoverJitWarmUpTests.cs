@@ -38,6 +38,7 @@ public sealed class FailoverJitWarmUpTests
             ],
             type => Assert.Contains(compiled, method => method.DeclaringType == type));
         Assert.Contains(compiled, method => method.DeclaringType!.Name.StartsWith("AsyncStateMachineBox", StringComparison.Ordinal));
+        Assert.DoesNotContain(compiled, method => method.Name.Contains("Profiler", StringComparison.Ordinal));
     }
 
     [Fact]

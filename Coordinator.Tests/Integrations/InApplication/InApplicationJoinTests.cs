@@ -1,11 +1,13 @@
 using System.Collections.Concurrent;
 using Coordinator.Client;
+using Coordinator.Configuration;
 using Coordinator.Hosting;
 using Coordinator.Server.Instances;
 using Coordinator.Tests.Client;
 using Coordinator.Tests.EndToEnd;
 using Coordinator.Tests.PackageRuns;
 using Coordinator.Tests.Postgres;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
@@ -20,6 +22,7 @@ public sealed class InApplicationJoinTests(PostgresServer server) : InApplicatio
     private const int Unavailable = 4501;
     private const int StillStopping = 4506;
     private const int CannotTakeOver = 4556;
+    private const string NoWorkers = "At least one worker is required.";
 
     [Fact]
     public async Task The_last_old_instance_serves_a_joining_instance_until_that_instance_is_ready()
@@ -187,6 +190,57 @@ public sealed class InApplicationJoinTests(PostgresServer server) : InApplicatio
         await starting;
     }
 
+    [Fact]
+    public async Task A_joining_instance_follows_its_settings_before_and_after_its_silo_starts()
+    {
+        IHost old = await StartPrimaryAsync(Builder());
+        await Of(old).Configuration.PutAsync("app/Workers", "1");
+        using SiloGate gate = new();
+        IHost joining = await JoinWithSettingsAsync(gate);
+        IConfiguration settings = joining.Services.GetRequiredService<IConfiguration>();
+
+        await Of(old).Configuration.PutAsync("app/Workers", "2");
+        await UntilAsync(() => settings["Workers"] == "2");
+
+        gate.Open();
+        await StopAsync(old);
+        await PutAsync(joining, "2");
+        await Of(joining).Configuration.PutAsync("app/Workers", "3");
+        await UntilAsync(() => settings["Workers"] == "3");
+        Assert.Empty(gate.Warnings);
+    }
+
+    [Fact]
+    public async Task A_joining_instance_validates_a_change_without_its_silo()
+    {
+        IHost primary = await StartPrimaryAsync(Builder());
+        await Of(primary).Configuration.PutAsync("app/Workers", "1");
+        using SiloGate gate = new();
+        await JoinWithSettingsAsync(gate);
+        await UntilAsync(async () => (await Of(primary).Configuration.FindInstancesAsync("app/")).Count == 1);
+
+        CoordinatorException rejected = await Assert.ThrowsAnyAsync<CoordinatorException>(
+            () => Of(primary).Configuration.RollOutAsync("app/", [new("Workers", "0")], "canary"));
+
+        Assert.Contains(NoWorkers, rejected.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_settings_of_a_joining_instance_follow_a_takeover_without_its_silo()
+    {
+        IHost old = await StartPrimaryAsync(Builder(), shutdownTimeout: TimeSpan.FromSeconds(2));
+        await Of(old).Configuration.PutAsync("app/Workers", "1");
+        await StartAsync();
+        using SiloGate gate = new();
+        IHost joining = await JoinWithSettingsAsync(gate);
+
+        await StopAsync(old);
+        await PutAsync(joining, "2");
+        await Of(joining).Configuration.PutAsync("app/Workers", "2");
+
+        await UntilAsync(() => joining.Services.GetRequiredService<IConfiguration>()["Workers"] == "2");
+    }
+
     private static async Task<HealthReportEntry> CheckReadinessAsync(IHost instance) =>
         (await instance.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["coordinator-ready"];
 
@@ -205,12 +259,30 @@ public sealed class InApplicationJoinTests(PostgresServer server) : InApplicatio
         return joining;
     }
 
+    private async Task<IHost> JoinWithSettingsAsync(SiloGate gate)
+    {
+        HostApplicationBuilder builder = JoiningBuilder(gate);
+        builder.Configuration.AddInMemoryCollection([new("Coordinator:Labels", "canary")]);
+        await Task.Run(() => builder.Configuration.AddCoordinator("app/"));
+        builder.Services.AddOptions<PoolOptions>().Bind(builder.Configuration).Validate(pool => pool.Workers > 0, NoWorkers).ValidateOnStart();
+
+        IHost joining = Add(builder);
+        await joining.StartAsync();
+        Assert.True(joining.Services.GetRequiredService<InstanceLifecycleDriver>().Status.IsJoining);
+        return joining;
+    }
+
     private HostApplicationBuilder JoiningBuilder(SiloGate gate)
     {
         HostApplicationBuilder builder = Builder();
         builder.Services.AddSingleton<ILoggerFactory>(gate);
         builder.Services.AddHealthChecks().AddCoordinator(options => options.Timeout = TimeSpan.FromMilliseconds(500));
         return builder;
+    }
+
+    private sealed class PoolOptions
+    {
+        public int Workers { get; set; }
     }
 
     /// <summary>Blocks a starting silo when it creates its first Orleans logger, and records all warnings.</summary>

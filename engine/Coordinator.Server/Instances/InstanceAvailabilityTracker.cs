@@ -37,6 +37,9 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
 
     public bool IsJoining => lifecycle.Status.IsJoining;
 
+    /// <summary>Whether this instance uses the primary instance, and has begun to start its own silo.</summary>
+    public bool IsStartingSiloWhileJoining => IsJoining && _joining is { HasHeadStartEnded: true };
+
     /// <summary>The reason why no request can succeed in <see cref="InstanceState.NotStarted"/>, or null.</summary>
     public string? ProblemBeforeStart { get; init; }
 
@@ -66,6 +69,10 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
 
         return _joining?.Open(maxStall, stalled, aborted) ?? throw new IOException("This instance has no direct connections to other instances.");
     }
+
+    /// <summary>Opens a stream for a client that follows no route, or returns null unless this instance joins.</summary>
+    public IMessageSocket? OpenWhileJoining(TimeSpan maxStall, Action stalled, CancellationToken aborted) =>
+        IsJoining && _latest is null ? _joining?.OpenUntilJoined(maxStall, stalled, aborted) : null;
 
     /// <summary>Lets the client use a route until the first host runs.</summary>
     public void UseWhileJoining(JoiningInstanceRoute joining, string route)

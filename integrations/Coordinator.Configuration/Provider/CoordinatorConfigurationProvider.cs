@@ -250,7 +250,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         InApplicationClusterAccessor.Connect(_clientOptions, _ => Task.FromResult(openStored()));
         CoordinatorClient client = new(_clientOptions);
         // The options outlive the startup, and must not keep the copy of the state in memory.
-        InApplicationClusterAccessor.Connect(_clientOptions, _own!.Open);
+        _own!.Connect(_clientOptions);
         return client;
     }
 

@@ -43,7 +43,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         else if (own is not null)
         {
             own.Check();
-            InApplicationClusterAccessor.Connect(client, own.Open);
+            own.Connect(client);
         }
         IDisposable? transport = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection
             ? DefaultSettingsTransport.TryConnect(builder, client)

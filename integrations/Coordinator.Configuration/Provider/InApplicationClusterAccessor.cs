@@ -16,7 +16,7 @@ namespace Coordinator.Configuration.Provider;
 /// <see cref="TimeoutException"/> if the database is unavailable for the given time, but not while data keeps arriving.
 /// </param>
 /// <param name="Open">Opens a connection to the running cluster.</param>
-/// <param name="Running">Completes when the cluster is running.</param>
+/// <param name="Running">Completes when this instance can use the cluster.</param>
 /// <param name="JoinBriefly">
 /// Joins the cluster without the application's host, runs a callback with a client, and leaves the cluster again. A
 /// process that fails before or after its host runs has no other way to reach the cluster.
@@ -41,6 +41,9 @@ internal sealed record InApplicationClusterAccessor(
     /// <summary>Whether the stored state can include an uncommitted change, and must therefore be read again.</summary>
     public bool HasSeveralPeers { get; init; }
 
+    /// <summary>Opens a connection to another instance while this one joins, and otherwise returns null.</summary>
+    public Func<Uri, TimeSpan, Action, CancellationToken, IMessageSocket?>? OpenWhileJoining { get; init; }
+
     /// <summary>
     /// Returns the cluster that is hosted inside the application and registered with this configuration builder, or
     /// null if there is none.
@@ -56,12 +59,19 @@ internal sealed record InApplicationClusterAccessor(
     /// <summary>Returns whether a test has connected the client to an in-memory cluster instead.</summary>
     public static bool IsReplaced(CoordinatorClientOptions client) => client.Platform is not null;
 
-    public static void Connect(CoordinatorClientOptions client, Func<CancellationToken, Task<IMessageChannel>> open)
+    /// <summary>Connects a configuration provider's client to the running cluster.</summary>
+    public void Connect(CoordinatorClientOptions client) => Connect(client, Open, OpenWhileJoining);
+
+    /// <param name="openRoute">The value of <see cref="CoordinatorClientOptions.OpenRoute"/>.</param>
+    public static void Connect(
+        CoordinatorClientOptions client, Func<CancellationToken, Task<IMessageChannel>> open,
+        Func<Uri, TimeSpan, Action, CancellationToken, IMessageSocket?>? openRoute = null)
     {
         if (IsReplaced(client))
             return;
         client.IsWithinProcess = true;
         client.OpenSocket = (_, _, cancellationToken) => open(cancellationToken);
+        client.OpenRoute = openRoute;
         client.Endpoints.Clear();
         client.Endpoints.Add(Endpoint);
     }

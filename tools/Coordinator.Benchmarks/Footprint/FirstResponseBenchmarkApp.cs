@@ -1,8 +1,6 @@
-using Coordinator.Configuration;
 using Coordinator.InApplication;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Benchmarks.Footprint;
 
@@ -13,7 +11,6 @@ namespace Coordinator.Benchmarks.Footprint;
 internal static class FirstResponseBenchmarkApp
 {
     public const string Command = "first-response-application";
-    public const string LiveSettings = "LiveSettings";
 
     /// <param name="args">
     /// <see cref="FootprintBenchmarkApp.DistributedLock"/> or a value of <see cref="InstanceConnections"/>, the
@@ -42,7 +39,7 @@ internal static class FirstResponseBenchmarkApp
     private static void AddCoordinator(WebApplicationBuilder builder, string mode)
     {
         FootprintBenchmarkApp.AddCoordinator(builder, Enum.Parse<InstanceConnections>(mode));
-        if (builder.Configuration[LiveSettings] == bool.TrueString)
-            builder.Configuration.AddCoordinator("app/", options => options.LoggerFactory = NullLoggerFactory.Instance);
+        if (builder.Configuration[FootprintBenchmarkApp.LiveSettings] == bool.TrueString)
+            FootprintBenchmarkApp.AddLiveSettings(builder);
     }
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Coordinator.Client;
+using Coordinator.Configuration;
 using Coordinator.InApplication;
 using Coordinator.Server.Instances;
 using Medallion.Threading.Postgres;
@@ -8,6 +9,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Benchmarks.Footprint;
 
@@ -20,6 +22,9 @@ internal static class FootprintBenchmarkApp
     public const string Command = "footprint-application";
     public const string DistributedLock = "DistributedLock";
 
+    /// <summary>The argument that makes the application load settings, as in the README.</summary>
+    public const string LiveSettings = "LiveSettings";
+
     /// <summary>The command that responds when the instance is able to take over.</summary>
     public const string Joined = "joined";
 
@@ -28,7 +33,8 @@ internal static class FootprintBenchmarkApp
 
     /// <summary>Runs the application. It acquires a lock, reports "ready" and keeps the lock.</summary>
     /// <param name="args">
-    /// <see cref="DistributedLock"/> or a value of <see cref="InstanceConnections"/>, and the connection string.
+    /// <see cref="DistributedLock"/> or a value of <see cref="InstanceConnections"/>, the connection string, and
+    /// optionally <see cref="LiveSettings"/>.
     /// </param>
     public static async Task<int> RunAsync(string[] args)
     {
@@ -48,6 +54,8 @@ internal static class FootprintBenchmarkApp
         builder.Configuration["ConnectionStrings:shop"] = connectionString;
         if (kind != DistributedLock)
             AddCoordinator(builder, Enum.Parse<InstanceConnections>(kind));
+        if (args is [_, _, LiveSettings])
+            AddLiveSettings(builder);
         await using WebApplication app = builder.Build();
         await app.StartAsync();
         Func<string, Task<IAsyncDisposable>> acquire = kind == DistributedLock ? AdvisoryLocks(connectionString) : CoordinatorLocks(app);
@@ -102,6 +110,9 @@ internal static class FootprintBenchmarkApp
         });
         builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = WaitTimeout);
     }
+
+    public static void AddLiveSettings(WebApplicationBuilder builder) =>
+        builder.Configuration.AddCoordinator("app/", options => options.LoggerFactory = NullLoggerFactory.Instance);
 
     private static Func<string, Task<IAsyncDisposable>> CoordinatorLocks(WebApplication app)
     {

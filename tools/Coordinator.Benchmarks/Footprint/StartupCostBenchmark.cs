@@ -59,7 +59,7 @@ internal static class StartupCostBenchmark
         foreach (bool hasSettings in (bool[])[false, true])
         {
             string title = hasSettings ? "With live settings" : "AddCoordinator";
-            string liveSettings = $"--{FirstResponseBenchmarkApp.LiveSettings}={hasSettings}";
+            string liveSettings = $"--{FootprintBenchmarkApp.LiveSettings}={hasSettings}";
             foreach (string? program in programs)
                 yield return RowOf(title, program, mode, liveSettings);
             // A baseline might not know the option.

@@ -29,8 +29,11 @@ namespace Coordinator.Server.Instances.WarmUp;
 /// compiling it during the first takeover can take so long on a busy machine that healthy sessions expire.
 /// </summary>
 /// <remarks>
-/// Invariants: nothing waits for the warm-up. It uses no table, and it logs only its own failure. It runs only while
-/// the instance follows a primary. Otherwise, it would take half of a small CPU quota from a start or a takeover.
+/// Invariants: nothing waits for the warm-up. It uses no table, and it logs only its own failure. On one core, it
+/// runs only while the instance follows a primary. Otherwise, it would take half of a small CPU quota from a start or a
+/// takeover.
+/// <para>With several cores, it runs alongside the silo's start in a joining instance. The runtime optimizes no method
+/// while new methods keep running, so a later warm-up would keep the application's requests slow for longer.</para>
 /// </remarks>
 internal static class FailoverJitWarmUp
 {
@@ -49,10 +52,10 @@ internal static class FailoverJitWarmUp
 
     /// <summary>Starts the warm-up on a background thread, unless it has been started before.</summary>
     /// <param name="isDirect">Returns whether the instance follows its primary over a direct connection.</param>
-    public static void Start(InstanceLifecycleDriver lifecycle, Func<bool> isDirect, ILogger log)
+    public static void Start(InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability, Func<bool> isDirect, ILogger log)
     {
         if (Interlocked.Exchange(ref _isStarted, 1) == 0)
-            new Thread(() => Run(lifecycle, isDirect, log)) { IsBackground = true, Name = "Coordinator warm-up" }.UnsafeStart();
+            new Thread(() => Run(lifecycle, availability, isDirect, log)) { IsBackground = true, Name = "Coordinator warm-up" }.UnsafeStart();
     }
 
     /// <summary>Runs the warm-up on the calling thread.</summary>
@@ -140,18 +143,26 @@ internal static class FailoverJitWarmUp
     private static bool IsOwnValueType(Type type) => type.IsValueType && !type.IsNested
         && (type.Namespace?.StartsWith(nameof(Coordinator), StringComparison.Ordinal) == true || type.GenericTypeArguments.Any(IsOwnValueType));
 
-    private static bool WaitUntilFollowing(InstanceLifecycleDriver lifecycle)
+    /// <returns>Whether a takeover is still possible.</returns>
+    private static bool WaitForSpareTime(InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability)
     {
-        while (lifecycle.Status.State is not (InstanceState.Following or InstanceState.Primary or InstanceState.Stopped))
+        while (lifecycle.Status.State is not (InstanceState.Primary or InstanceState.Stopped))
+        {
+            bool joinsWithSpareCore = availability.IsStartingSiloWhileJoining && Environment.ProcessorCount > 1;
+            if (lifecycle.Status.State == InstanceState.Following || joinsWithSpareCore)
+                return true;
+
             Thread.Sleep(InstanceLifecycle.RetryDelay);
-        return lifecycle.Status.State == InstanceState.Following;
+        }
+
+        return false;
     }
 
-    private static void Run(InstanceLifecycleDriver lifecycle, Func<bool> isDirect, ILogger log)
+    private static void Run(InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability, Func<bool> isDirect, ILogger log)
     {
         try
         {
-            Run(() => WaitUntilFollowing(lifecycle), isDirect);
+            Run(() => WaitForSpareTime(lifecycle, availability), isDirect);
         }
         // An unhandled exception would end the application's process.
         catch (Exception e)

@@ -75,13 +75,17 @@ internal sealed class JitPrecompiler(Func<Type, bool> isFollowed, Func<bool> can
 
     private static bool HasStateMachine(Type[] arguments) => Array.Exists(arguments, argument => argument.IsAssignableTo(typeof(IAsyncStateMachine)));
 
+    /// <summary>The runtime has variants of each state machine's box that run only in a debugger or profiler.</summary>
+    private static bool ServesDiagnosticTool(string name) => name.Contains("Debug", StringComparison.Ordinal)
+        || name.Contains("Profiler", StringComparison.Ordinal) || name.StartsWith("Instrumented", StringComparison.Ordinal);
+
     private bool IsFollowed(MethodBase method)
     {
         if (method.DeclaringType is not { } type)
             return false;
         if (isFollowed(type))
             return true;
-        if (type.Name.StartsWith("Debug", StringComparison.Ordinal))
+        if (ServesDiagnosticTool(type.Name) || ServesDiagnosticTool(method.Name))
             return false;
 
         return HasStateMachine(type.GenericTypeArguments) || HasStateMachine(ArgumentsOf(method));

@@ -19,15 +19,20 @@ namespace Coordinator.Server.Instances.Direct.Streams;
 [SuppressMessage("Reliability", "CA2213", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class JoiningInstanceRoute(InstanceDatabase database, SiloTlsCertificateManager keys, ByteString greeting, ILogger log) : IDisposable
 {
-    /// <summary>How long the silo's start leaves the CPU to the handshake, and then to the application.</summary>
+    /// <summary>The longest time that the silo leaves to the handshake, and then to the application.</summary>
     private static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(500);
 
+    private static readonly TimeSpan IdleCheckInterval = TimeSpan.FromMilliseconds(40);
     private static readonly TimeSpan PrimaryCheckInterval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _disposed = new();
     private readonly TaskCompletionSource _accepted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _lost = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile SiloAddress? _primary;
+    private volatile bool _hasHeadStartEnded;
+
+    /// <summary>Whether <see cref="ConnectAsync"/> has returned, so that the silo is starting.</summary>
+    public bool HasHeadStartEnded => _hasHeadStartEnded;
 
     /// <summary>The client's open streams, which the silo's <see cref="PrimaryStreamConnector"/> takes over.</summary>
     public ConcurrentDictionary<StreamToPrimaryInstance, SiloAddress> Streams { get; } = [];
@@ -40,9 +45,10 @@ internal sealed class JoiningInstanceRoute(InstanceDatabase database, SiloTlsCer
 
         // Without a primary instance, only the silo can serve the client.
         if (await Task.WhenAny(_lost.Task, _accepted.Task, Task.Delay(HeadStart, time, cancellationToken)) == _accepted.Task)
-            await Task.WhenAny(_lost.Task, Task.Delay(HeadStart, time, cancellationToken));
+            await WaitWhileApplicationIsBusyAsync(time, cancellationToken);
 
         cancellationToken.ThrowIfCancellationRequested();
+        _hasHeadStartEnded = true;
     }
 
     /// <inheritdoc cref="StreamToPrimaryInstance(TimeSpan, Action, Action{StreamToPrimaryInstance})"/>
@@ -65,8 +71,32 @@ internal sealed class JoiningInstanceRoute(InstanceDatabase database, SiloTlsCer
         }
     }
 
-    /// <summary>Allows the primary instance to stop. The client's streams stay open.</summary>
+    /// <summary>Opens a stream that closes with this object, so that its client then moves to the silo.</summary>
+    public IMessageSocket OpenUntilJoined(TimeSpan maxStall, Action stalled, CancellationToken aborted)
+    {
+        IMessageSocket stream = Open(maxStall, stalled, aborted);
+        _disposed.Token.Register(stream.Abort);
+        return stream;
+    }
+
+    /// <summary>Allows the primary instance to stop. The streams of <see cref="Open"/> stay open.</summary>
     public void Dispose() => _disposed.Cancel();
+
+    /// <remarks>
+    /// After 100 ms without a new method, the runtime starts to count the calls of all methods that have run. The
+    /// silo's start would then queue thousands of them for optimization, ahead of the application's requests.
+    /// </remarks>
+    private async Task WaitWhileApplicationIsBusyAsync(TimeProvider time, CancellationToken cancellationToken)
+    {
+        long startedAt = time.GetTimestamp();
+        while (!_lost.Task.IsCompleted && time.GetElapsedTime(startedAt) < HeadStart)
+        {
+            TimeSpan usedBefore = Environment.CpuUsage.TotalTime;
+            await Task.Delay(IdleCheckInterval, time, cancellationToken);
+            if (Environment.CpuUsage.TotalTime - usedBefore < IdleCheckInterval / 5)
+                return;
+        }
+    }
 
     private void Run(Action<string> reached)
     {
