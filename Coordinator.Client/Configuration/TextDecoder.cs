@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Unicode;
 
 namespace Coordinator.Client.Configuration;
 
@@ -11,6 +12,11 @@ internal static class TextDecoder
     /// <summary>Decodes the bytes, or returns <see langword="null"/> if they are invalid or contain NUL.</summary>
     public static string? Decode(ReadOnlySpan<byte> bytes)
     {
+        // The server decodes every written value, and the reader is slow for binary data.
+        bool mightHaveWideEncoding = bytes is [0 or 0xFE or 0xFF, ..];
+        if (!mightHaveWideEncoding && !Utf8.IsValid(bytes))
+            return null;
+
         using StreamReader reader = new(new MemoryStream(bytes.ToArray()), bufferSize: Math.Clamp(bytes.Length, 1, 4096));
         string text = reader.ReadToEnd();
 

@@ -33,6 +33,29 @@ public sealed class SecretSettingDetectorTests
     public void A_value_that_probably_holds_a_secret_is_hidden(string key, string value) => Assert.True(SecretSettingDetector.Holds(key, value));
 
     [Theory]
+    [InlineData("app/Mail", """{"\u0070assword":"hunter2"}""")]
+    [InlineData("app/Api", """{"KeyOne":"hunter2"}""")]
+    [InlineData("app/Mail", """{"Pin1":"hunter2"}""")]
+    [InlineData("app/Mail", """{"PassThrough":"hunter2"}""")]
+    [InlineData("app/Export", """{"Otlp":{"Headers":"hunter2"}}""")]
+    [InlineData("app/Keys", """["hunter2"]""")]
+    public void A_name_that_JSON_escapes_or_splits_is_found(string key, string value) => Assert.True(SecretSettingDetector.Holds(key, value));
+
+    [Theory]
+    [InlineData("""{"Shipping":{"Path":"/design","Author":"Smith"}}""", 1_000)]
+    [InlineData("The signal of a shipping order. ", 1_000)]
+    public void A_large_ordinary_value_is_not_parsed(string item, int count)
+    {
+        string value = $"[{string.Join(',', Enumerable.Repeat(item, count))}]";
+        Assert.False(SecretSettingDetector.Holds("app/Routes", value));
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        SecretSettingDetector.Holds("app/Routes", value);
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, value.Length / 4);
+    }
+
+    [Theory]
     [InlineData("app/Proxy/Bypass", "true")]
     [InlineData("app/MaxPassengers", "4")]
     [InlineData("app/Feed", "https://shop.example:8443/@news")]
