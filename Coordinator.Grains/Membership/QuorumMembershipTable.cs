@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 using Orleans;
 using Orleans.Runtime;
@@ -13,8 +14,12 @@ namespace Coordinator.Grains.Membership;
 /// <param name="original">Orleans' ADO.NET provider, which serves all operations until the move.</param>
 internal sealed class QuorumMembershipTable(MembershipStoreLocator store, IMembershipTable original, SiloAddress own) : IMembershipTable
 {
+    /// <summary>How often a heartbeat also cleans up the rows while the membership does not change.</summary>
+    private static readonly TimeSpan CleanupInterval = TimeSpan.FromSeconds(5);
+
     private readonly Lock _gate = new();
     private DateTime _lastHeartbeat;
+    private (int Version, long At)? _lastCleanup;
 
     public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) =>
         store.HasMoved ? Task.CompletedTask : original.InitializeMembershipTableAsync(tryInitTableVersion, cancellationToken);
@@ -108,8 +113,28 @@ internal sealed class QuorumMembershipTable(MembershipStoreLocator store, IMembe
         // Readers take the latest of several copies, so a heartbeat must increase even if the clock is set back.
         lock (_gate)
             row = row with { AliveAt = _lastHeartbeat = new[] { entry.IAmAliveTime, row.AliveAt, _lastHeartbeat.AddMilliseconds(1) }.Max() };
-        return store.WriteAsync(
-            database => AdoNetMembershipTableSealer.WriteHeartbeatAsync(database, store.Cluster, row, known, store.Register.IsVoter(database)))
-            .WaitAsync(cancellationToken);
+
+        bool cleansUp = TryBeginCleanup(known.Version);
+        return store.WriteAsync(WriteToAsync).WaitAsync(cancellationToken);
+
+        async Task WriteToAsync(MembershipDatabase database)
+        {
+            bool isVoter = store.Register.IsVoter(database);
+            bool isRoutine = isVoter && !cleansUp;
+            if (!isRoutine || !await AdoNetMembershipTableSealer.TryRenewHeartbeatAsync(database, store.Cluster, row))
+                await AdoNetMembershipTableSealer.WriteHeartbeatAsync(database, store.Cluster, row, known, isVoter);
+        }
+    }
+
+    private bool TryBeginCleanup(int version)
+    {
+        lock (_gate)
+        {
+            if (_lastCleanup is { } last && last.Version == version && Stopwatch.GetElapsedTime(last.At) < CleanupInterval)
+                return false;
+
+            _lastCleanup = (version, Stopwatch.GetTimestamp());
+            return true;
+        }
     }
 }

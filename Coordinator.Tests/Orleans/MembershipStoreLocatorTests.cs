@@ -183,6 +183,24 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
     }
 
     [Fact]
+    public async Task Each_heartbeat_is_visible_to_another_silo_also_after_its_row_was_deleted()
+    {
+        (MembershipStoreLocator store, IMembershipTable writer) = await JoinAsync(1);
+        await store.MoveAsync(default);
+        (_, IMembershipTable reader) = await JoinAsync(2);
+        DateTime start = DateTime.UtcNow.Date.AddDays(2);
+
+        for (int beat = 0; beat < 6; beat++)
+        {
+            foreach (MembershipDatabase database in beat == 3 ? store.Peers : [])
+                await database.ExecuteAsync("DELETE FROM coordinator_orleans.member");
+            await writer.UpdateIAmAliveAsync(new MembershipEntry { SiloAddress = Address(1), IAmAliveTime = start.AddSeconds(beat) }, default);
+
+            Assert.Equal(start.AddSeconds(beat), (await reader.ReadAllAsync(default)).TryGet(Address(1))!.Item1.IAmAliveTime);
+        }
+    }
+
+    [Fact]
     public async Task An_operator_can_enable_generated_keys_after_the_move()
     {
         (MembershipStoreLocator store, _) = await JoinAsync(1);

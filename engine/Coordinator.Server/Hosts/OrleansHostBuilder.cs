@@ -38,6 +38,7 @@ internal static class OrleansHostBuilder
             AddEndpoints(silo, orleans, address, ports);
             AddMembership(silo, orleans, options);
             OrleansLoadStatistics.Disable(silo);
+            OrleansTimerAligner.AddTo(silo);
             silo.Services.PostConfigure<GrainTypeOptions>(GrainTypeFilter.RemoveForeign);
             silo.UseCoordinator(options.ToGroupOptions(connectionString) with
             {
