@@ -47,6 +47,7 @@ internal sealed class InApplicationSettingsSource(
     {
         IsResettable = IsResettable,
         HasSeveralPeers = IsInApplicationSilo,
+        NeedsHostServices = IsInApplicationSilo,
         SecretKeys = () => _interfaces.Secrets.Keys,
         OpenWhileJoining = (_, maxStall, stalled, aborted) =>
             _running.Task.WaitAsync(aborted).GetAwaiter().GetResult().OpenWhileJoining(maxStall, stalled, aborted),

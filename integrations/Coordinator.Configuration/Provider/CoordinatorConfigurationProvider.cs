@@ -14,6 +14,7 @@ using Coordinator.Settings.Flags;
 using Coordinator.Settings.Rollouts;
 using Coordinator.Settings.Values;
 using Coordinator.Transport.Channels;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using DurationFormat = Coordinator.Contracts.DurationFormat;
@@ -90,9 +91,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             this, earlier, settings => Data = settings, OnReload, _rollouts.ConfigurationChanged, _rollouts.FlagReadFailures);
         _view = new ScopedSettingsView(() => (MergedSettings)Data);
         _accepted = new AcceptedSettings(prefix, _view, _log, _published.Publish, _application.ReportAsync, OpenHistoryAsync);
-        _host = new HostBuildObserver(
-            this, services => HostIntegrationServices.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this).Guard.Add(_accepted), Use,
-            e => ConfigurationProviderLogMessages.ReleasesNotRead(_log, prefix, e.Message));
+        _host = new HostBuildObserver(this, AddServices, Use, e => ConfigurationProviderLogMessages.ReleasesNotRead(_log, prefix, e.Message));
     }
 
     /// <summary>The <see cref="DefaultSettingsTransport"/> that this provider owns, if any.</summary>
@@ -305,6 +304,13 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         foreach (ApplicationHostMonitor host in _rollouts.Hosts.All)
             host.Hook?.ForgetInvalidOptions();
         OnReload();
+    }
+
+    private void AddServices(IServiceCollection services)
+    {
+        HostIntegrationServices.AddTo(services, _view, _rollouts.HasLabels ? _rollouts : null, this).Guard.Add(_accepted);
+        if (_own is { NeedsHostServices: false })
+            HostDisposalObserver.AddTo(services, _exit.OnHostDisposing);
     }
 
     private void Use(IHost host)

@@ -41,6 +41,9 @@ internal sealed record InApplicationClusterAccessor(
     /// <summary>Whether the stored state can include an uncommitted change, and must therefore be read again.</summary>
     public bool HasSeveralPeers { get; init; }
 
+    /// <summary>Whether the cluster becomes unusable as soon as the host begins to dispose its services.</summary>
+    public bool NeedsHostServices { get; init; }
+
     /// <summary>Opens a connection to another instance while this one joins, and otherwise returns null.</summary>
     public Func<Uri, TimeSpan, Action, CancellationToken, IMessageSocket?>? OpenWhileJoining { get; init; }
 

@@ -51,6 +51,17 @@ internal sealed class InstanceExitReporter(InstanceRolloutDriver follower, InApp
         }
     });
 
+    /// <summary>Signs off while the application's own cluster still runs, even if the host failed to start.</summary>
+    public void OnHostDisposing()
+    {
+        // A canary reports its failure in End.
+        if (follower.HasAccepted)
+            return;
+
+        lock (_gate)
+            SendFinalReport();
+    }
+
     /// <summary>Handles the disposal of the configuration provider.</summary>
     public void End()
     {
@@ -100,7 +111,8 @@ internal sealed class InstanceExitReporter(InstanceRolloutDriver follower, InApp
     {
         bool isConnected = !_hasSignedOff && own?.Running.IsCompletedSuccessfully != false;
         _hasSignedOff = true;
-        if (!isConnected || !(follower.Reporter.IsAccepted || follower.HasRejected))
+        bool mightBeKnown = follower.Reporter.EndRegularReports();
+        if (!isConnected || !(mightBeKnown || follower.HasRejected))
             return;
         TimeSpan timeout = follower.HasAccepted || follower.HasRejected ? CanaryReportTimeout : ReportTimeout;
         Task<bool> sending = Task.Run(() => follower.Reporter.SendFinalReportAsync(timeout));

@@ -34,9 +34,6 @@ internal sealed class SettingsUsageReporter(CoordinatorConfiguration configurati
     private volatile bool _isOutdated;
     private volatile bool _hasEnded;
 
-    /// <summary>Whether the cluster accepted the last report.</summary>
-    public bool IsAccepted => _isAccepted;
-
     /// <summary>Completes with the first accepted report, which shows that the cluster supports rollouts.</summary>
     public Task WhenAccepted => _accepted.Task;
 
@@ -79,7 +76,17 @@ internal sealed class SettingsUsageReporter(CoordinatorConfiguration configurati
         await ReportAsync(isLast: false, limit.Token).ConfigureAwait(false);
     }
 
-    /// <summary>Sends the final report.</summary>
+    /// <summary>Prevents all further reports, except for the final one.</summary>
+    /// <returns>Whether the cluster accepted the last report, or might still accept the first one.</returns>
+    public bool EndRegularReports()
+    {
+        // A report takes its turn before it reads this flag, so it either is seen below or is not sent.
+        Interlocked.Exchange(ref _hasEnded, true);
+        bool isFirstInFlight = _turn.CurrentCount == 0 && !_attempted.Task.IsCompleted;
+        return isFirstInFlight || _isAccepted;
+    }
+
+    /// <summary>Sends the final report, after <see cref="EndRegularReports"/>.</summary>
     /// <returns>Whether the cluster accepted the report within the timeout.</returns>
     public async Task<bool> SendFinalReportAsync(TimeSpan timeout)
     {
@@ -92,8 +99,6 @@ internal sealed class SettingsUsageReporter(CoordinatorConfiguration configurati
     /// <returns>The delay until the next report if nothing changes.</returns>
     private async Task<TimeSpan> ReportAsync(bool isLast, CancellationToken stopping)
     {
-        if (isLast)
-            _hasEnded = true;
         try
         {
             // Send one report at a time, because servers may reorder concurrent reports. If a regular report arrived
