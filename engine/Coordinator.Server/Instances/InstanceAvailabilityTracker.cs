@@ -70,7 +70,7 @@ internal sealed class InstanceAvailabilityTracker(InstanceLifecycleDriver lifecy
         return _joining?.Open(maxStall, stalled, aborted) ?? throw new IOException("This instance has no direct connections to other instances.");
     }
 
-    /// <summary>Opens a stream for a client that follows no route, or returns null unless this instance joins.</summary>
+    /// <summary>Opens a stream for a client without a route, or returns null unless this instance joins.</summary>
     public IMessageSocket? OpenWhileJoining(TimeSpan maxStall, Action stalled, CancellationToken aborted) =>
         IsJoining && _latest is null ? _joining?.OpenUntilJoined(maxStall, stalled, aborted) : null;
 

@@ -37,7 +37,7 @@ internal sealed class InstanceSiloRunner(
     private Task _siloStopped = Task.CompletedTask;
     private Task _routeClosed = Task.CompletedTask;
 
-    /// <summary>Whether the client can use the primary instance before the first host runs.</summary>
+    /// <summary>Whether the clients follow a route, and can use the primary instance before a host runs.</summary>
     public bool ServesWhileJoining { get; init; }
 
     private bool CanServeWhileJoining => ServesWhileJoining && Guard.IsUndisputedCluster && !options.TrustStorage

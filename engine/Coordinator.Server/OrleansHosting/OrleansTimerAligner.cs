@@ -6,9 +6,9 @@ namespace Coordinator.Server.OrleansHosting;
 
 /// <summary>Makes the periodic timers of a dedicated silo share the wake-ups of Coordinator's own polls.</summary>
 /// <remarks>
-/// Orleans otherwise wakes the thread pool ten times a second to measure stalls, for probes that decide nothing in such
-/// a silo. Its warning about a stall therefore has a resolution of half a second. Invariant: a timer that fires only
-/// once, such as a timeout, is unchanged.
+/// Orleans otherwise wakes the thread pool ten times a second to measure stalls, and now overstates them by up to
+/// 0.4 s. Only a warning depends on that, because <see cref="HeartbeatMembershipSetup"/> turns off Orleans' probes.
+/// Invariant: a timer that fires only once, such as a timeout, is unchanged.
 /// </remarks>
 /// <param name="timers">The provider that creates the timers.</param>
 internal sealed class OrleansTimerAligner(TimeProvider timers) : TimeProvider
@@ -23,7 +23,7 @@ internal sealed class OrleansTimerAligner(TimeProvider timers) : TimeProvider
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
-        if (period <= TimeSpan.Zero)
+        if (period <= TimeSpan.Zero || dueTime != period)
             return timers.CreateTimer(callback, state, dueTime, period);
 
         TimeSpan slowed = period < MinPeriod ? MinPeriod : period;

@@ -83,10 +83,10 @@ internal sealed class JitPrecompiler(Func<Type, bool> isFollowed, Func<bool> can
     {
         if (method.DeclaringType is not { } type)
             return false;
-        if (isFollowed(type))
-            return true;
         if (ServesDiagnosticTool(type.Name) || ServesDiagnosticTool(method.Name))
             return false;
+        if (isFollowed(type))
+            return true;
 
         return HasStateMachine(type.GenericTypeArguments) || HasStateMachine(ArgumentsOf(method));
     }
