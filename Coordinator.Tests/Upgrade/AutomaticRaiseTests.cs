@@ -113,6 +113,10 @@ public sealed class AutomaticRaiseTests(ITestOutputHelper output)
         string? FindReport() => cluster.Log.Split('\n').LastOrDefault(line => line.Contains("[3061]", StringComparison.Ordinal));
         await UntilAsync(() => FindReport() is not null, "a server reports the obstacle");
 
+        // Another server can have made the report, and a starting server rejects all requests anyway.
+        async Task<bool> HasStartedAsync() => (await api.GetAsync("/v1/groups/0/peers", StoredFixture.OperatorToken)).Status == 200;
+        await UntilAsync(HasStartedAsync, "the first server has started");
+
         Assert.Matches($@"\b{missing}\b.*run version 0\.5\.0", FindReport());
         Assert.Equal(503, (await api.GetAsync("/health/ready", token: null)).Status);
         foreach (string path in (string[])["/v1/config/app/1s/colour", "/v1/config/app/1s/colour?consistency=serializable"])
