@@ -111,7 +111,10 @@ internal sealed class InstanceExitReporter(InstanceRolloutDriver follower, InApp
     {
         bool isConnected = !_hasSignedOff && own?.Running.IsCompletedSuccessfully != false;
         _hasSignedOff = true;
-        bool mightBeKnown = follower.Reporter.EndRegularReports();
+
+        // The start has already waited for external servers, so a first report that is still in flight means an outage.
+        bool isFirstInFlight = follower.Reporter.EndRegularReports();
+        bool mightBeKnown = follower.Reporter.IsAccepted || (isFirstInFlight && own is not null);
         if (!isConnected || !(mightBeKnown || follower.HasRejected))
             return;
         TimeSpan timeout = follower.HasAccepted || follower.HasRejected ? CanaryReportTimeout : ReportTimeout;

@@ -34,6 +34,9 @@ internal sealed class SettingsUsageReporter(CoordinatorConfiguration configurati
     private volatile bool _isOutdated;
     private volatile bool _hasEnded;
 
+    /// <summary>Whether the cluster accepted the last report.</summary>
+    public bool IsAccepted => _isAccepted;
+
     /// <summary>Completes with the first accepted report, which shows that the cluster supports rollouts.</summary>
     public Task WhenAccepted => _accepted.Task;
 
@@ -77,13 +80,12 @@ internal sealed class SettingsUsageReporter(CoordinatorConfiguration configurati
     }
 
     /// <summary>Prevents all further reports, except for the final one.</summary>
-    /// <returns>Whether the cluster accepted the last report, or might still accept the first one.</returns>
+    /// <returns>Whether the first report is still in flight, so that the cluster might yet accept it.</returns>
     public bool EndRegularReports()
     {
         // A report takes its turn before it reads this flag, so it either is seen below or is not sent.
         Interlocked.Exchange(ref _hasEnded, true);
-        bool isFirstInFlight = _turn.CurrentCount == 0 && !_attempted.Task.IsCompleted;
-        return isFirstInFlight || _isAccepted;
+        return _turn.CurrentCount == 0 && !_attempted.Task.IsCompleted;
     }
 
     /// <summary>Sends the final report, after <see cref="EndRegularReports"/>.</summary>
