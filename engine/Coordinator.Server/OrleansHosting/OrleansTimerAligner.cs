@@ -6,8 +6,9 @@ namespace Coordinator.Server.OrleansHosting;
 
 /// <summary>Makes the periodic timers of a dedicated silo share the wake-ups of Coordinator's own polls.</summary>
 /// <remarks>
-/// Orleans otherwise wakes the thread pool ten times a second to measure stalls, and now overstates them by up to
-/// 0.4 s. Only a warning depends on that, because <see cref="HeartbeatMembershipSetup"/> turns off Orleans' probes.
+/// By default, Orleans wakes the thread pool ten times a second to measure stalls. With the slower timer, Orleans
+/// overstates a stall by up to 0.4 s. That error affects only a warning, because
+/// <see cref="HeartbeatMembershipSetup"/> turns off Orleans' probes.
 /// Invariant: a timer that fires only once, such as a timeout, is unchanged.
 /// </remarks>
 /// <param name="timers">The provider that creates the timers.</param>

@@ -143,7 +143,7 @@ internal static class FailoverJitWarmUp
     private static bool IsOwnValueType(Type type) => type.IsValueType && !type.IsNested
         && (type.Namespace?.StartsWith(nameof(Coordinator), StringComparison.Ordinal) == true || type.GenericTypeArguments.Any(IsOwnValueType));
 
-    /// <returns>Whether a takeover is still possible.</returns>
+    /// <returns>False if the instance has become the primary instance or has stopped.</returns>
     private static bool WaitForSpareTime(InstanceLifecycleDriver lifecycle, InstanceAvailabilityTracker availability)
     {
         while (lifecycle.Status.State is not (InstanceState.Primary or InstanceState.Stopped))

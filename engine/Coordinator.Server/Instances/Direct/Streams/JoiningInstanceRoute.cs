@@ -19,7 +19,7 @@ namespace Coordinator.Server.Instances.Direct.Streams;
 [SuppressMessage("Reliability", "CA2213", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class JoiningInstanceRoute(InstanceDatabase database, SiloTlsCertificateManager keys, ByteString greeting, ILogger log) : IDisposable
 {
-    /// <summary>The longest time that the silo leaves to the handshake, and then to the application.</summary>
+    /// <summary>How long the silo's start waits at most for the handshake, and then for the application.</summary>
     private static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan IdleCheckInterval = TimeSpan.FromMilliseconds(40);
