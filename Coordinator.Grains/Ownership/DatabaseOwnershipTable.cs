@@ -1,5 +1,6 @@
 using Coordinator.Grains.Groups;
 using Coordinator.Peers.Storage.Connections;
+using Coordinator.Peers.Storage.Schema;
 using Npgsql;
 using Orleans.Runtime;
 
@@ -69,7 +70,7 @@ internal sealed class DatabaseOwnershipTable(ConnectionSource tables, string clu
         string[] known = [Address, .. members.Select(member => member.ToParsableString())];
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync();
         await using NpgsqlBatch batch = ConnectionSource.CreateBatch(connection);
-        batch.BatchCommands.Add(new($"SELECT pg_advisory_xact_lock({AdvisoryLock})"));
+        batch.BatchCommands.Add(new(TableLockDeadlockGuard.WaitForAdvisoryLockSql(AdvisoryLock)));
         batch.BatchCommands.Add(new(
             $"""
             INSERT INTO {Table} AS claim (service, grain_type, key0, key1, key_text, version, payload)

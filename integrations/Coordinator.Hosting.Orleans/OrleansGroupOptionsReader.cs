@@ -23,7 +23,7 @@ internal sealed class OrleansGroupOptionsReader(
         connect(storage, configuration);
         CoordinatorSectionBinder section = new(configuration);
         section.BindStorage(storage, environment);
-        InstanceDatabase database = InstanceDatabase.Of(storage, log);
+        InstanceDatabase database = InstanceDatabase.Of(storage, environment.IsDevelopmentOrTest(), log);
         OrleansGroupOptions options = new()
         {
             ConnectionString = database.ConnectionString,

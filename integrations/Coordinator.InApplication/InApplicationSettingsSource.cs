@@ -94,11 +94,11 @@ internal sealed class InApplicationSettingsSource(
             try
             {
                 // The code that runs before the host starts must not see the settings of another environment.
-                await policy.CheckAsync(InstanceDatabase.Of(read()), connecting.Token);
+                await policy.CheckAsync(InstanceDatabase.Of(read(), IsResettable), connecting.Token);
                 InstanceDatabase[] databases =
                 [
                     .. ReadPeerDatabases().Select(peer => new InstanceOptions { ConnectionString = peer }).DefaultIfEmpty(read())
-                        .Select(options => InstanceDatabase.Of(options)),
+                        .Select(options => InstanceDatabase.Of(options, IsResettable)),
                 ];
                 return await StoredStateReader.ReadGroupsAsync(databases, timeout, connecting.Token);
             }
@@ -126,8 +126,8 @@ internal sealed class InApplicationSettingsSource(
         InstanceAvailabilityTracker availability = new(lifecycle, NullLogger.Instance);
         using CancellationTokenSource leaving = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         await using InstanceSiloRunner runner = new(
-            options, ReadEnvironment(configuration), _interfaces, TimeSpan.MaxValue, InstanceDatabase.Of(options), lifecycle, availability,
-            NullLoggerFactory.Instance, leaving.Token);
+            options, ReadEnvironment(configuration), _interfaces, TimeSpan.MaxValue, InstanceDatabase.Of(options, IsResettable), lifecycle,
+            availability, NullLoggerFactory.Instance, leaving.Token);
         Task running = RunAsync();
         try
         {

@@ -62,7 +62,7 @@ internal sealed class InApplicationSiloHost(
 
     public ITakeoverProver TakeoverProver => field ??= new DatabaseTakeoverProver(() => Database, new ExceptionSafeLogger(_log));
 
-    private InstanceDatabase Database => _database ??= InstanceDatabase.Of(options.Value, _log);
+    private InstanceDatabase Database => _database ??= InstanceDatabase.Of(options.Value, lifecycle.IsResettable, _log);
 
     /// <summary>
     /// Waits for a running silo and opens a connection to it for the application's client. The first call starts the

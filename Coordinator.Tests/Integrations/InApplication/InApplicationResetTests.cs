@@ -101,6 +101,39 @@ public sealed class InApplicationResetTests(PostgresServer server) : InApplicati
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
+    public async Task Instances_that_start_and_write_never_deadlock_with_a_reset(InstanceConnections connections)
+    {
+        await StopAsync(await StartAsync(In("Testing", connections)));
+        using CancellationTokenSource finished = new();
+        Task resetting = LockTablesInRandomOrderAsync(finished.Token);
+
+        IHost[] instances = [await StartAndWriteAsync(), await StartAndWriteAsync()];
+        await finished.CancelAsync();
+        await resetting;
+        foreach (IHost instance in instances)
+            await StopAsync(instance);
+
+        // PostgreSQL chooses the victim by timing, so every deadlock could have failed the reset. Each backend has
+        // reported its deadlocks when it exits.
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (await IsTrueAsync("SELECT count(*) > 1 FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'"))
+            await Task.Delay(20, timeout.Token);
+        Assert.True(await IsTrueAsync("SELECT deadlocks = 0 FROM pg_stat_database WHERE datname = current_database()"));
+
+        async Task<IHost> StartAndWriteAsync()
+        {
+            HostApplicationBuilder builder = In("Testing", connections);
+            builder.Configuration.AddCoordinator("app/");
+            IHost instance = await StartAsync(builder);
+            for (int write = 0; write < 100; write++)
+                await PutAsync(instance, $"{write}");
+            return instance;
+        }
+    }
+
+    [Theory]
+    [InlineData(InstanceConnections.Direct)]
+    [InlineData(InstanceConnections.ThroughDatabase)]
     public async Task In_production_a_running_instance_rejects_a_recreated_database_until_it_is_restored(InstanceConnections connections)
     {
         HostApplicationBuilder builder = In("Production", connections);
@@ -229,6 +262,29 @@ public sealed class InApplicationResetTests(PostgresServer server) : InApplicati
             SELECT 'TRUNCATE ' || string_agg(schemaname || '.' || tablename, ', ') FROM pg_tables WHERE schemaname LIKE 'coordinator%');
         END $$
         """);
+
+    /// <summary>Repeatedly takes the locks of <see cref="TruncateAsync"/>, but keeps the rows.</summary>
+    private async Task LockTablesInRandomOrderAsync(CancellationToken finished)
+    {
+        await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
+        await using NpgsqlCommand prepare = new("SELECT setseed(0.46), set_config('deadlock_timeout', '1min', false)", connection);
+        await prepare.ExecuteNonQueryAsync(CancellationToken.None);
+        await using NpgsqlCommand reset = new(
+            """
+            DO $$ DECLARE name text; BEGIN
+                FOR name IN SELECT schemaname || '.' || tablename FROM pg_tables WHERE schemaname LIKE 'coordinator%' ORDER BY random() LOOP
+                    EXECUTE 'LOCK ' || name;
+                    PERFORM pg_sleep(0.001);
+                END LOOP;
+            END $$
+            """,
+            connection);
+        while (!finished.IsCancellationRequested)
+        {
+            await reset.ExecuteNonQueryAsync(CancellationToken.None);
+            await Task.Delay(TimeSpan.FromMilliseconds(200), finished).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
 
     private Task DeleteAsync() => ExecuteAsync(
         """

@@ -49,6 +49,15 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
         return new InstanceDatabase(connectionString, options.Login ?? new ConfiguredLogin(options.ConnectionString, read, log ?? NullLogger.Instance));
     }
 
+    /// <summary>Like <see cref="Of(InstanceOptions, ILogger)"/>, for the database of a running application.</summary>
+    /// <param name="isResettable">Whether the application runs in a development or test environment.</param>
+    public static InstanceDatabase Of(InstanceOptions options, bool isResettable, ILogger? log = null)
+    {
+        InstanceDatabase database = Of(options, log);
+        database.Route.IsResettable = isResettable;
+        return database;
+    }
+
     /// <summary>Returns why the connection string is unusable, or null if it is usable or not needed.</summary>
     public static string? FindConnectionStringProblem(InstanceOptions options)
     {

@@ -288,18 +288,20 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
             return;
         }
         NpgsqlSocketAccessor.LimitRetransmissions(connection);
-        Record(connection, host, PostgresServerState.Read(connection, PostgresSessionConfigurator.BasicSetup(connection, _profile)));
+        Record(connection, host, PostgresServerState.Read(connection, BasicSetup(connection)));
     }
 
     private async Task InitializeAsync(NpgsqlConnection connection, string? host)
     {
         NpgsqlSocketAccessor.LimitRetransmissions(connection);
         Record(connection, host, await (_profile.IsDurable
-            ? PostgresSessionConfigurator.InitializeAsync(connection)
-            : PostgresServerState.ReadAsync(connection, PostgresSessionConfigurator.BasicSetup(connection, _profile))));
+            ? PostgresSessionConfigurator.InitializeAsync(connection, Route.IsResettable)
+            : PostgresServerState.ReadAsync(connection, BasicSetup(connection))));
         if (_verify is not null)
             await _verify(connection);
     }
+
+    private string BasicSetup(NpgsqlConnection connection) => PostgresSessionConfigurator.BasicSetup(connection, _profile, Route.IsResettable);
 
     private void Record(NpgsqlConnection connection, string? host, PostgresServerState server)
     {

@@ -27,6 +27,9 @@ internal sealed class DatabaseRoute(string[] hosts)
     /// <summary>Whether the latest connection passed through a pooler.</summary>
     public bool IsPooled { get; private set; }
 
+    /// <summary>Whether a developer or a test is allowed to empty the database. Applies to later connections.</summary>
+    public bool IsResettable { get; set; }
+
     public bool HasSeveralHosts => hosts.Length > 1;
 
     /// <summary>The host of a list that was last found to accept writes, or null.</summary>

@@ -1,6 +1,7 @@
 using System.Data;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
+using Coordinator.Peers.Storage.Schema;
 using Npgsql;
 
 namespace Coordinator.Peers.Storage.Connections;
@@ -40,7 +41,7 @@ internal static class PostgresSessionConfigurator
     public static readonly string LocalPlannerSetup = $"DO $$ BEGIN {PlannerSettings("LOCAL")} END $$";
 
     private static readonly Session Direct = new(Setup: null);
-    private static readonly Session Uninitialized = new($"DO $$ BEGIN {Settings("LOCAL")} END $$");
+    private static readonly Session Uninitialized = new($"DO $$ BEGIN {Settings("LOCAL", yieldsToResets: false)} END $$");
 
     // The socket identifies a physical connection, which outlives the NpgsqlConnection objects that borrow it.
     private static readonly ConditionalWeakTable<Socket, Session> Sessions = [];
@@ -53,15 +54,20 @@ internal static class PostgresSessionConfigurator
     }
 
     /// <summary>Returns the statement that initializes a connection that keeps the database's commit mode.</summary>
-    public static string BasicSetup(NpgsqlConnection connection, ConnectionProfile profile) =>
-        IfDirect(connection, $"{(profile.UsesPlannerSettings ? PlannerSettings("SESSION") : "")} BEGIN SET {DetectDisconnect} END;");
+    public static string BasicSetup(NpgsqlConnection connection, ConnectionProfile profile, bool yieldsToResets) => IfDirect(
+        connection,
+        $"""
+        {(profile.UsesPlannerSettings ? PlannerSettings("SESSION") : "")}
+        {(yieldsToResets ? TableLockDeadlockGuard.LimitLockWaitsSql("SESSION") : "")}
+        BEGIN SET {DetectDisconnect} END;
+        """);
 
     /// <summary>Initializes a new physical connection for durable writes.</summary>
-    public static async Task<PostgresServerState> InitializeAsync(NpgsqlConnection connection)
+    public static async Task<PostgresServerState> InitializeAsync(NpgsqlConnection connection, bool yieldsToResets)
     {
         PostgresServerState server = await PostgresServerState.ReadAsync(
-            connection, IfDirect(connection, Settings("SESSION")), InitializeTimeoutSeconds);
-        Sessions.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), server.IsDirect ? Direct : Pooled(server.StartedAt));
+            connection, IfDirect(connection, Settings("SESSION", yieldsToResets)), InitializeTimeoutSeconds);
+        Sessions.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), server.IsDirect ? Direct : Pooled(server.StartedAt, yieldsToResets));
         return server;
     }
 
@@ -120,13 +126,13 @@ internal static class PostgresSessionConfigurator
     // A pooler can keep a client connected while PostgreSQL restarts or fails over. The error code is the one that a
     // direct connection receives in that case. Npgsql then closes the connections, so the new server is checked (safety
     // rule 7) and the peers reactivate (safety rule 4).
-    private static Session Pooled(long serverStart) => new(FormattableString.Invariant(
+    private static Session Pooled(long serverStart, bool yieldsToResets) => new(FormattableString.Invariant(
         $"""
         DO $$ BEGIN
         IF {ServerStart} <> {serverStart} THEN
             RAISE admin_shutdown USING MESSAGE = 'The PostgreSQL server behind the connection pooler was restarted or replaced';
         END IF;
-        {Settings("LOCAL")}
+        {Settings("LOCAL", yieldsToResets)}
         END $$
         """));
 
@@ -146,11 +152,11 @@ internal static class PostgresSessionConfigurator
     // Not every PostgreSQL version has transaction_timeout, and not every operating system supports
     // client_connection_check_interval. Do not add default_transaction_read_only, because operators use it to freeze a
     // database that is being replaced.
-    private static string Settings(string scope) =>
+    private static string Settings(string scope, bool yieldsToResets) =>
         $"""
         SET {scope} synchronous_commit = on;
         SET {scope} statement_timeout = 0;
-        SET {scope} lock_timeout = 0;
+        {(yieldsToResets ? TableLockDeadlockGuard.LimitLockWaitsSql(scope) : $"SET {scope} lock_timeout = 0;")}
         SET {scope} idle_in_transaction_session_timeout = '5s';
         SET {scope} client_min_messages = warning;
         {PlannerSettings(scope)}

@@ -71,7 +71,7 @@ internal static class SchemaMigrator
     private static async Task<int> StepAsync(NpgsqlConnection connection, IReadOnlyList<SchemaMigrationStep> steps, int from)
     {
         await using NpgsqlTransaction transaction = await connection.BeginAsync();
-        await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})");
+        await ExecuteAsync(connection, TableLockDeadlockGuard.WaitForAdvisoryLockSql(AdvisoryLock));
 
         // Read the schema version again under the lock. If another process has already applied this step, do not
         // continue with the next step, because its feature level may not be confirmed yet.

@@ -49,7 +49,7 @@ internal static class DurabilityMarkerSchema
         // If this machine fails during the installation, the timeout releases the advisory lock. Otherwise, PostgreSQL
         // would keep the lock until it detected the broken connection.
         await ExecuteAsync(connection, "SET LOCAL idle_in_transaction_session_timeout = '5s'", cancellationToken);
-        await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})", cancellationToken);
+        await ExecuteAsync(connection, TableLockDeadlockGuard.WaitForAdvisoryLockSql(AdvisoryLock), cancellationToken);
         // Check first, because CREATE SCHEMA IF NOT EXISTS fails for a role without the CREATE privilege even if the
         // schema exists.
         await ExecuteAsync(
