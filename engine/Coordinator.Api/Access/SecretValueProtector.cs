@@ -301,7 +301,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
 
     /// <summary>Reads the generated keys that <c>Reveal</c> needs for a response.</summary>
     public ValueTask LoadKeysAsync(GroupGateway group, QueryResponse response, CancellationToken abandoned) =>
-        response is { Entries.Count: 0, ConfigChanges.Count: 0 } ? default : LoadKeysAsync(group, EntriesOf(response), abandoned);
+        response.ConfigChanges.Count > 0 || response.Entries.Any(IsEncrypted) ? LoadKeysAsync(group, EntriesOf(response), abandoned) : default;
 
     /// <inheritdoc cref="LoadKeysAsync(GroupGateway, QueryResponse, CancellationToken)"/>
     public ValueTask LoadKeysAsync(GroupGateway group, CommandResponse response, CancellationToken abandoned) =>
@@ -309,7 +309,9 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
 
     /// <inheritdoc cref="LoadKeysAsync(GroupGateway, QueryResponse, CancellationToken)"/>
     public ValueTask LoadKeysAsync(GroupGateway group, WatchPage page, CancellationToken abandoned) =>
-        page.Events.Count == 0 ? default : LoadKeysAsync(group, page.Events.SelectMany(one => new[] { one.Entry, one.Previous }), abandoned);
+        page.Events.Any(one => IsEncrypted(one.Entry) || IsEncrypted(one.Previous))
+            ? LoadKeysAsync(group, page.Events.SelectMany(one => new[] { one.Entry, one.Previous }), abandoned)
+            : default;
 
     private async ValueTask LoadKeysAsync(GroupGateway group, IEnumerable<ConfigEntry?> entries, CancellationToken abandoned)
     {
