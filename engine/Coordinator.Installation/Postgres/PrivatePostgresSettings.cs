@@ -19,9 +19,10 @@ internal static class PrivatePostgresSettings
         "fsync=on", "synchronous_commit=on", "full_page_writes=on",
 
         // These settings are tuned for a few writers and for one frequently updated row per peer. The dead versions of
-        // those rows must be vacuumed quickly.
+        // those rows must be vacuumed quickly. Each check starts a process for each database, so a shorter interval
+        // would dominate the CPU time of an idle server.
         $"max_connections={MaxConnections}", "shared_buffers=64MB", "jit=off", "max_parallel_workers_per_gather=0",
-        "min_wal_size=64MB", "max_wal_size=512MB", "autovacuum=on", "autovacuum_naptime=5s",
+        "min_wal_size=64MB", "max_wal_size=512MB", "autovacuum=on", "autovacuum_naptime=15s",
 
         // The vacuum cost limit is ten times the default. A deleted Raft snapshot can occupy hundreds of megabytes, and
         // that space must be reclaimed before more snapshots are written.

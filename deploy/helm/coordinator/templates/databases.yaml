@@ -33,7 +33,7 @@ spec:
   postgresql:
     parameters:
       max_connections: "200"
-      autovacuum_naptime: 5s
+      autovacuum_naptime: 15s
       idle_in_transaction_session_timeout: 1min
   storage:
     size: {{ $.Values.databases.cloudNativePg.storage.size }}
