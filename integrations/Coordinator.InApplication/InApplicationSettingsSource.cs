@@ -78,8 +78,10 @@ internal sealed class InApplicationSettingsSource(
     {
         if (_running.Task.IsCompleted || !_stored.TryGetTarget(out ReadOnlyStateGateway[]? groups))
         {
+            Task warmUp = SettingsReadJitWarmUp.RunAsync();
             groups = [.. (await ReadWithRetriesAsync(timeout)).Select(state => new ReadOnlyStateGateway(state))];
             _stored.SetTarget(groups);
+            await warmUp;
         }
         return () => InProcessConnection.Open(groups, _interfaces, groups[0].ClusterId, NullLogger.Instance, CancellationToken.None);
     }
