@@ -34,6 +34,10 @@ internal static class ProcessUsageReader
         return times;
     }
 
+    /// <summary>Makes later child processes keep the thread that <see cref="OfTieredCompiler"/> reads.</summary>
+    public static void KeepTieredCompilerThreads() =>
+        Environment.SetEnvironmentVariable("DOTNET_TC_BackgroundWorkerTimeoutMs", $"{(int)TimeSpan.FromHours(1).TotalMilliseconds:X}");
+
     /// <summary>Returns the CPU time of the live thread in which the JIT compiler optimizes methods.</summary>
     public static TimeSpan OfTieredCompiler(int pid)
     {

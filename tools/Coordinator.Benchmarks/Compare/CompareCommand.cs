@@ -40,12 +40,14 @@ internal sealed class CompareCommand
             Console.Error.WriteLine($"{problem}\n{CompareOptions.Usage}");
             return 2;
         }
+        if (baseline is not null)
+            return await StopSignals.RunAsync(stopped => new BuildComparison(options, baseline, stopped).RunAsync());
         if ((problem = MachineDescription.Problem(options)).Length > 0)
         {
             Console.Error.WriteLine(problem);
             return 2;
         }
-        return await StopSignals.RunAsync(stopped => new CompareCommand(options with { BaselineBuild = baseline }, stopped).RunAsync());
+        return await StopSignals.RunAsync(stopped => new CompareCommand(options, stopped).RunAsync());
     }
 
     private async Task<int> RunAsync()
@@ -69,7 +71,12 @@ internal sealed class CompareCommand
 
     private async Task CompareAsync()
     {
-        await _systems.WarmUpClientAsync();
+        if (_options.Rows.Contains(BenchmarkCase.Cold))
+        {
+            _progress.Begin("warming up the client");
+            await ComparedSystems.WarmUpClientAsync(_stopped);
+        }
+
         await AlternatingRounds.MeasureAsync(ComparedSystems.NamesOf(_options), _options.Rounds, async (system, round) =>
         {
             _round = round;

@@ -17,7 +17,7 @@ internal sealed record CompareOptions
           --hosts LIST      orleans, cluster; default: both
           --rivals LIST     also measure {string.Join(", ", ComparedSystemNames.All)} through their own clients; default: none
           --etcd FILE       the etcd program; default: the one on the PATH
-          --baseline FOLDER also measure the servers of another build of this program
+          --baseline FOLDER only compare the servers with those of another build of this program
           --seconds N       duration of each measurement, 1 to {MaxSeconds}; default 5
           --warm-up N       seconds of warm-up load for newly started silos, 1 to {MaxSeconds}; default 60
           --rounds N        number of turns of each system (medians are reported), 1 to {MaxRounds}; default 3
@@ -40,9 +40,6 @@ internal sealed record CompareOptions
     public int Rounds { get; private init; } = 3;
 
     public string? Etcd { get; private init; }
-
-    /// <summary>Another build of this program, whose servers are measured with this build's client.</summary>
-    public string? BaselineBuild { get; init; }
 
     public string? JsonFile { get; private init; }
 

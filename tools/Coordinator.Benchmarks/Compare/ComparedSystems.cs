@@ -1,7 +1,5 @@
 using Coordinator.Benchmarks.Etcd;
 using Coordinator.Benchmarks.Rivals;
-using Coordinator.Benchmarks.Security;
-using Coordinator.Client;
 
 namespace Coordinator.Benchmarks.Compare;
 
@@ -35,48 +33,48 @@ internal sealed class ComparedSystems(
     public static IReadOnlyList<string> NamesOf(CompareOptions options) =>
     [
         .. options.Hosts,
-        .. options.BaselineBuild is null ? [] : options.Hosts.Select(ComparisonRounds.BaselineOf),
         ComparisonRounds.Etcd,
         .. options.Rivals.Where(rival => rival != ComparedSystemNames.EtcdGo),
     ];
 
     /// <summary>Warms the client on spare servers, so that no cold measurement includes its JIT compilation.</summary>
-    public async Task WarmUpClientAsync()
+    public static async Task WarmUpClientAsync(CancellationToken stopped)
     {
-        if (!MeasuresCold)
-            return;
-
-        progress.Begin("warming up the client");
         await using SiloCluster spare = await SiloCluster.StartAsync(isOrleans: false, stopped);
         await WorkloadRunner.WarmUpAsync(new CoordinatorBenchmarkTarget(spare, "spare"), ColdLocks, 2 * ColdPeriod, stopped);
     }
 
+    /// <summary>Puts each system under load for the duration. The systems take turns with each row.</summary>
+    public static async Task WarmUpAsync(IBenchmarkTarget[] systems, TimeSpan duration, CancellationToken stopped)
+    {
+        foreach (BenchmarkCase row in WarmUpRows)
+        {
+            foreach (IBenchmarkTarget system in systems)
+                await WorkloadRunner.WarmUpAsync(system, row, duration / WarmUpRows.Length, stopped);
+        }
+    }
+
+    public static Task<BenchmarkTargetResult> MeasureColdLocksAsync(IBenchmarkTarget system, CancellationToken stopped) =>
+        WorkloadRunner.RunAsync(system, ColdLocks, TimeSpan.Zero, ColdPeriod, stopped);
+
     public Task RunTurnAsync(string name)
     {
         progress.Begin($"starting {name}");
-        if (name == ComparisonRounds.Etcd)
-            return RunEtcdAsync();
-        if (name == ComparedSystemNames.ZooKeeper)
-            return RunZooKeeperAsync();
-
-        string host = options.Hosts.Single(one => name == one || name == ComparisonRounds.BaselineOf(one));
-        return RunCoordinatorAsync(name, isOrleans: host == "orleans", name == host ? null : options.BaselineBuild);
+        return name switch
+        {
+            ComparisonRounds.Etcd => RunEtcdAsync(),
+            ComparedSystemNames.ZooKeeper => RunZooKeeperAsync(),
+            _ => RunCoordinatorAsync(host: name),
+        };
     }
 
-    private async Task RunCoordinatorAsync(string name, bool isOrleans, string? build)
+    private async Task RunCoordinatorAsync(string host)
     {
-        await using SiloCluster silos = await SiloCluster.StartAsync(isOrleans, BenchmarkSecurityOptions.None, build, stopped);
-        // The leader's address comes first, and the clients start on a follower.
-        string[] endpoints = [.. Enumerable.Reverse(await silos.AddressesAsync(stopped))];
-        CoordinatorClientOptions client = new() { Endpoints = endpoints, RequestTimeout = CoordinatorBenchmarkTarget.WaitTimeout };
-        CoordinatorClient[] clients = [.. Enumerable.Range(0, BenchmarkCase.MaxConnections).Select(_ => new CoordinatorClient(client))];
-        await using ParallelDisposal disposal = new(clients);
-        CoordinatorBenchmarkTarget coordinator = new(silos, name) { SharedClients = clients };
-
-        await MeasureColdAsync(coordinator);
-        await WarmUpAsync(coordinator, options.WarmUp);
+        await using MeasuredServers servers = await MeasuredServers.StartAsync(host, build: null, stopped);
+        await MeasureColdAsync(servers.Target);
+        await WarmUpAsync(servers.Target, options.WarmUp);
         foreach (BenchmarkCase row in WarmRows)
-            await MeasureAsync(coordinator, row);
+            await MeasureAsync(servers.Target, row);
     }
 
     private async Task RunEtcdAsync()
@@ -118,15 +116,14 @@ internal sealed class ComparedSystems(
             await MeasureAsync(zooKeeper, row);
     }
 
-    private async Task WarmUpAsync(IBenchmarkTarget system, TimeSpan duration)
+    private Task WarmUpAsync(IBenchmarkTarget system, TimeSpan duration)
     {
         progress.Begin($"warming up {system.Name}");
-        foreach (BenchmarkCase row in WarmUpRows)
-            await WorkloadRunner.WarmUpAsync(system, row, duration / WarmUpRows.Length, stopped);
+        return WarmUpAsync([system], duration, stopped);
     }
 
     private Task MeasureColdAsync(IBenchmarkTarget system) => MeasuresCold
-        ? record(system.Name, BenchmarkCase.Cold, () => WorkloadRunner.RunAsync(system, ColdLocks, TimeSpan.Zero, ColdPeriod, stopped))
+        ? record(system.Name, BenchmarkCase.Cold, () => MeasureColdLocksAsync(system, stopped))
         : Task.CompletedTask;
 
     private Task MeasureColdAsync(ComparedSystem? rival) => MeasuresCold && rival is not null

@@ -6,15 +6,10 @@ internal sealed class ComparisonRounds
     public const string Etcd = "etcd";
     public const string Postgres = "PostgreSQL";
 
-    private const string Baseline = "baseline";
-
     private readonly Dictionary<(string System, BenchmarkCase Row), SortedDictionary<int, BenchmarkTargetResult>> _measured = [];
 
     /// <summary>The most CPU time that other processes used during any measurement, in cores.</summary>
     public double MaxOtherCores => _measured.Values.SelectMany(rounds => rounds.Values).Select(one => one.OtherCores).DefaultIfEmpty().Max();
-
-    /// <summary>Returns the system name of a host in the build of <c>--baseline</c>.</summary>
-    public static string BaselineOf(string host) => $"{Baseline} {host}";
 
     public void Add(string system, BenchmarkCase row, int round, BenchmarkTargetResult figures)
     {
@@ -38,9 +33,9 @@ internal sealed class ComparisonRounds
     private Dictionary<string, ComparedSystemResult>? RivalsOf(BenchmarkCase row, string host, IEnumerable<string> names)
     {
         Dictionary<string, ComparedSystemResult> rivals = [];
-        foreach (string name in names.Prepend(Baseline))
+        foreach (string name in names)
         {
-            if (Pair(row, host, name == Baseline ? BaselineOf(host) : name) is { Length: > 0 } rounds)
+            if (Pair(row, host, name) is { Length: > 0 } rounds)
                 rivals[name] = ComparedSystemResult.Of(rounds);
         }
 

@@ -6,6 +6,8 @@ namespace Coordinator.Benchmarks.Compare;
 /// <summary>Runs the benchmarks against three silos through the .NET client.</summary>
 internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string host) : IBenchmarkTarget
 {
+    public const string Silos = "silos";
+
     public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan LeaseTtl = TimeSpan.FromHours(1);
@@ -20,7 +22,7 @@ internal sealed class CoordinatorBenchmarkTarget(SiloCluster cluster, string hos
 
     public IReadOnlyList<MeasuredProcessSet> FindProcesses() =>
     [
-        MeasuredProcessSet.Of("silos", cluster.SiloPids),
+        MeasuredProcessSet.Of(Silos, cluster.SiloPids),
         new("PostgreSQL", [.. cluster.Servers.Select(server => ProcessUsageReader.Tree(server.Pid))]),
     ];
 

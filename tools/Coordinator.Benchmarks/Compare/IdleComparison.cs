@@ -34,6 +34,7 @@ internal static class IdleComparison
 
     private static async Task<int> CompareAsync(string etcdProgram, string? baseline, TimeSpan duration, CancellationToken stopped)
     {
+        ProcessUsageReader.KeepTieredCompilerThreads();
         await using EtcdCluster etcd = await EtcdCluster.StartAsync(etcdProgram, stopped);
         await using SiloCluster own = await SiloCluster.StartAsync(isOrleans: true, stopped);
         await using SiloCluster? other =
@@ -86,9 +87,18 @@ internal static class IdleComparison
         foreach ((IBenchmarkTarget system, double[] parts) in systems.Zip(percents))
         {
             IEnumerable<string> shares = system.FindProcesses().Zip(parts, (processes, percent) => $"{processes.Name} {percent:F1}");
-            Console.WriteLine($"  {system.Name,-12} {parts.Sum(),5:F1}  {parts.Sum() / percents[0].Sum(),5:F2}x  ({string.Join(", ", shares)})");
+            double total = parts[..^1].Sum(), settled = total - parts[^1], ofEtcd = percents[0].Sum();
+            Console.WriteLine(
+                $"  {system.Name,-12} {total,5:F1}  {total / ofEtcd,5:F2}x, without JIT recompilation {settled,5:F1}  {settled / ofEtcd,5:F2}x  "
+                + $"(in total: {string.Join(", ", shares)})");
         }
     }
 
-    private static TimeSpan[] ProcessorTimesOf(IBenchmarkTarget system) => [.. system.FindProcesses().Select(processes => processes.ProcessorTime)];
+    /// <summary>Returns the time of each set of processes, followed by the part that the JIT compiler used.</summary>
+    private static TimeSpan[] ProcessorTimesOf(IBenchmarkTarget system)
+    {
+        IReadOnlyList<MeasuredProcessSet> sets = system.FindProcesses();
+        TimeSpan compiling = sets.SelectMany(set => set.Trees).Aggregate(TimeSpan.Zero, (sum, tree) => sum + ProcessUsageReader.OfTieredCompiler(tree[0]));
+        return [.. sets.Select(set => set.ProcessorTime), compiling];
+    }
 }

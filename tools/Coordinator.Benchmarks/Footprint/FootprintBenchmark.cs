@@ -46,8 +46,7 @@ internal static class FootprintBenchmark
     {
         Console.WriteLine(MachineDescription.Description);
         UseDefaultSpinLimit();
-        // Keep the thread of the tiered compiler for an hour, so that its CPU time can be read.
-        Environment.SetEnvironmentVariable("DOTNET_TC_BackgroundWorkerTimeoutMs", "36EE80");
+        ProcessUsageReader.KeepTieredCompilerThreads();
         await using PostgresPrimaryStandbyPair database = await PostgresPrimaryStandbyPair.StartAsync(stopped);
         await using PostgresActivityMonitor server = new(database);
         // The builds of one kind are adjacent, so that they are measured at nearly the same time.

@@ -21,11 +21,11 @@ internal sealed class PartitionsAppProcess : IAsyncDisposable
     public PartitionsAppProcess(string[] command, string temporaryFolder, PartitionOwnershipRecorder log)
     {
         _log = log;
+        ProcessUsageReader.KeepTieredCompilerThreads();
         _process = Process.Start(new ProcessStartInfo(command[0], command[1..])
         {
             RedirectStandardOutput = true,
-            // The idle CPU time excludes the JIT compiler's thread, whose time can be read only while it is alive.
-            Environment = { ["TMPDIR"] = temporaryFolder, ["DOTNET_TC_BackgroundWorkerTimeoutMs"] = "36EE80" },
+            Environment = { ["TMPDIR"] = temporaryFolder },
         })!;
         Pid = _process.Id;
         _reading = Task.Factory.StartNew(Read, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
