@@ -260,16 +260,28 @@ public sealed class BurstTests
     }
 
     /// <summary>Stands for a small CPU quota, because the client reads the clock for each input.</summary>
+    /// <remarks>Only those readings advance the clock, so a busy machine does not use up the session's TTL.</remarks>
     private sealed class SlowClock : TimeProvider
     {
+        private readonly DateTimeOffset _start = DateTimeOffset.UtcNow;
+        private long _milliseconds;
+
         public bool IsSlow { get; set; }
+
+        public override long TimestampFrequency => 1_000;
+
+        public override long GetTimestamp() => Interlocked.Read(ref _milliseconds);
 
         public override DateTimeOffset GetUtcNow()
         {
             bool isClientThread = Thread.CurrentThread.Name?.StartsWith("Coordinator client", StringComparison.Ordinal) == true;
             if (IsSlow && isClientThread)
+            {
                 Thread.Sleep(1);
-            return base.GetUtcNow();
+                Interlocked.Increment(ref _milliseconds);
+            }
+
+            return _start.AddMilliseconds(GetTimestamp());
         }
     }
 }
