@@ -68,6 +68,7 @@ public static partial class OrleansTables
     {
         await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);
+        await ConnectionSource.LimitLockWaitsAsync(connection, cancellationToken);
         await DurabilityMarkerSchema.EnterSchemaAsync(connection, cancellationToken);
         // Run no needless DDL, because a blue/green deployment treats any DDL as a break in its logical replication.
         await using (var count = new NpgsqlCommand($"SELECT count(*) FROM pg_tables WHERE schemaname = '{Schema}'", connection))

@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Grains.Orleans;
 using Coordinator.InApplication;
+using Coordinator.Peers.Storage.Connections;
 using Coordinator.Server.Instances;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
@@ -23,7 +24,7 @@ internal sealed class OrleansGroupOptionsReader(
         connect(storage, configuration);
         CoordinatorSectionBinder section = new(configuration);
         section.BindStorage(storage, environment);
-        InstanceDatabase database = InstanceDatabase.Of(storage, environment.IsDevelopmentOrTest(), log);
+        InstanceDatabase database = InstanceDatabase.Of(storage, log);
         OrleansGroupOptions options = new()
         {
             ConnectionString = database.ConnectionString,
@@ -42,6 +43,12 @@ internal sealed class OrleansGroupOptionsReader(
             section.Validate(services, log);
         options = configure?.Invoke(options) ?? options;
         options.Validate();
+        if (environment.IsDevelopmentOrTest())
+        {
+            foreach (string used in options.Databases.Values.Append(options.ConnectionString))
+                DatabaseRoute.Of(ConnectionStringReader.Read(used)).IsResettable = true;
+        }
+
         options = options with { Replica = options.Replica with { MaxConfigurationMiB = storage.MaxConfigurationMiB } };
         // The credentials apply only to their own database.
         return options.ConnectionString == database.ConnectionString ? options with { Login = database.Login } : options;

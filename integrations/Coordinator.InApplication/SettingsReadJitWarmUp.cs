@@ -29,8 +29,8 @@ internal static class SettingsReadJitWarmUp
         RequestTracing.Suppress();
         ReadOnlyStateGateway[] groups = [new(CoordinationState.CreateBlank(Guid.Empty, group: 0))];
         CoordinatorClientOptions options = new() { RequestTimeout = RequestTimeout };
-        InApplicationClusterAccessor.Connect(
-            options, _ => Task.FromResult(InProcessConnection.Open(groups, new HttpInterfaceOptions(), Guid.Empty, NullLogger.Instance, CancellationToken.None)));
+        InApplicationClusterAccessor.Connect(options, _ => Task.FromResult(
+            InProcessConnection.Open(groups, new HttpInterfaceOptions(), Guid.Empty, NullLogger.Instance, CancellationToken.None)));
 
         using CoordinatorClient client = new(options);
         await client.Configuration.SnapshotAsync("");

@@ -103,32 +103,23 @@ public sealed class InApplicationResetTests(PostgresServer server) : InApplicati
     [InlineData(InstanceConnections.ThroughDatabase)]
     public async Task Instances_that_start_and_write_never_deadlock_with_a_reset(InstanceConnections connections)
     {
-        await StopAsync(await StartAsync(In("Testing", connections)));
-        using CancellationTokenSource finished = new();
-        Task resetting = LockTablesInRandomOrderAsync(finished.Token);
+        await StartAndWriteDuringResetsAsync(connections, ConnectionString);
 
-        IHost[] instances = [await StartAndWriteAsync(), await StartAndWriteAsync()];
-        await finished.CancelAsync();
-        await resetting;
-        foreach (IHost instance in instances)
-            await StopAsync(instance);
+        Assert.False(await HasDeadlockedAsync());
+    }
 
-        // PostgreSQL chooses the victim by timing, so every deadlock could have failed the reset. Each backend has
-        // reported its deadlocks when it exits.
-        using CancellationTokenSource timeout = new(WaitTimeout);
-        while (await IsTrueAsync("SELECT count(*) > 1 FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'"))
-            await Task.Delay(20, timeout.Token);
-        Assert.True(await IsTrueAsync("SELECT deadlocks = 0 FROM pg_stat_database WHERE datname = current_database()"));
-
-        async Task<IHost> StartAndWriteAsync()
+    [PgBouncerTheory]
+    [InlineData(InstanceConnections.Direct)]
+    [InlineData(InstanceConnections.ThroughDatabase)]
+    public async Task Instances_behind_a_pooler_never_deadlock_with_a_reset(InstanceConnections connections)
+    {
+        await using (PgBouncer pooler = await PgBouncer.StartAsync(Server))
         {
-            HostApplicationBuilder builder = In("Testing", connections);
-            builder.Configuration.AddCoordinator("app/");
-            IHost instance = await StartAsync(builder);
-            for (int write = 0; write < 100; write++)
-                await PutAsync(instance, $"{write}");
-            return instance;
+            await StartAndWriteDuringResetsAsync(connections, pooler.ConnectionString(Database));
+            Assert.Equal("", await pooler.ReadSessionStateAsync(Database));
         }
+
+        Assert.False(await HasDeadlockedAsync());
     }
 
     [Theory]
@@ -262,6 +253,47 @@ public sealed class InApplicationResetTests(PostgresServer server) : InApplicati
             SELECT 'TRUNCATE ' || string_agg(schemaname || '.' || tablename, ', ') FROM pg_tables WHERE schemaname LIKE 'coordinator%');
         END $$
         """);
+
+    private async Task StartAndWriteDuringResetsAsync(InstanceConnections connections, string connectionString)
+    {
+        await StopAsync(await StartInstanceAsync());
+        using CancellationTokenSource finished = new();
+        Task resetting = LockTablesInRandomOrderAsync(finished.Token);
+
+        IHost[] instances = [await StartAndWriteAsync(), await StartAndWriteAsync()];
+
+        await finished.CancelAsync();
+        await resetting;
+        foreach (IHost instance in instances)
+            await StopAsync(instance);
+
+        Task<IHost> StartInstanceAsync()
+        {
+            HostApplicationBuilder builder = In("Testing", connections);
+            builder.Configuration["ConnectionStrings:shop"] = connectionString;
+            builder.Configuration.AddCoordinator("app/");
+            return StartAsync(builder);
+        }
+
+        async Task<IHost> StartAndWriteAsync()
+        {
+            IHost instance = await StartInstanceAsync();
+            for (int write = 0; write < 100; write++)
+                await PutAsync(instance, $"{write}");
+            return instance;
+        }
+    }
+
+    /// <remarks>PostgreSQL chooses the victim by timing, so every deadlock could have failed a reset.</remarks>
+    private async Task<bool> HasDeadlockedAsync()
+    {
+        // Each backend has reported its deadlocks when it exits.
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (await IsTrueAsync("SELECT count(*) > 1 FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'"))
+            await Task.Delay(20, timeout.Token);
+
+        return await IsTrueAsync("SELECT deadlocks > 0 FROM pg_stat_database WHERE datname = current_database()");
+    }
 
     /// <summary>Repeatedly takes the locks of <see cref="TruncateAsync"/>, but keeps the rows.</summary>
     private async Task LockTablesInRandomOrderAsync(CancellationToken finished)

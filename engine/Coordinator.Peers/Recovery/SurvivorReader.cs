@@ -115,6 +115,7 @@ internal static class SurvivorReader
             SET LOCAL enable_bitmapscan = off
             """);
         await begin.ExecuteNonQueryAsync(cancellationToken);
+        await ConnectionSource.LimitLockWaitsAsync(connection, cancellationToken);
     }
 
     /// <summary>

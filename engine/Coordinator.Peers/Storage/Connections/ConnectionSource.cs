@@ -68,9 +68,21 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
             batch.BatchCommands.Add(new NpgsqlBatchCommand(PostgresSessionConfigurator.ReadCommitted));
         if (OriginOf(connection) is { UsesPlannerSettings: true, IsDirect: false })
             batch.BatchCommands.Add(new NpgsqlBatchCommand(PostgresSessionConfigurator.LocalPlannerSetup));
+        if (OriginOf(connection) is { IsResettable: true, IsDirect: false })
+            batch.BatchCommands.Add(new NpgsqlBatchCommand(PostgresSessionConfigurator.LocalLockWaitSetup));
         foreach (NpgsqlBatchCommand command in commands)
             batch.BatchCommands.Add(command);
         return batch;
+    }
+
+    /// <summary>Applies <see cref="DatabaseRoute.IsResettable"/> to an open transaction behind a pooler.</summary>
+    public static async Task LimitLockWaitsAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        if (OriginOf(connection) is not { IsResettable: true, IsDirect: false })
+            return;
+
+        await using NpgsqlCommand limit = new(PostgresSessionConfigurator.LocalLockWaitSetup, connection);
+        await limit.ExecuteNonQueryAsync(cancellationToken);
     }
 
     /// <summary>Prepares a batch whose text does not vary, if the connection's session can keep the plan.</summary>
@@ -79,6 +91,9 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
 
     /// <summary>Returns the start time of the server that a connection first reached, or 0 if it is unknown.</summary>
     public static long ServerStartOf(NpgsqlConnection connection) => OriginOf(connection)?.ServerStart ?? 0;
+
+    /// <inheritdoc cref="DatabaseRoute.IsResettable"/>
+    public static bool IsResettable(NpgsqlConnection connection) => OriginOf(connection) is { IsResettable: true };
 
     public Task<NpgsqlConnection> OpenConnectionAsync(CancellationToken cancellationToken = default) => OpenAsync(blocks: false, cancellationToken);
 
@@ -312,12 +327,14 @@ internal sealed class ConnectionSource : IAsyncDisposable, IDisposable
         // Otherwise, abandoned statements that wait for a lock would accumulate on the server.
         _needsCancelRequests = !_profile.IsDurable && !_profile.IsSingleUse && !server.DetectsDisconnect;
         bool usesPlannerSettings = _profile.IsDurable || _profile.UsesPlannerSettings;
-        Origin origin = new(Route.Observe(server), server.StartedAt, server.IsReadOnly, server.IsReadCommitted, server.IsDirect, usesPlannerSettings);
+        Origin origin = new(
+            Route.Observe(server), server.StartedAt, server.IsReadOnly, server.IsReadCommitted, server.IsDirect, usesPlannerSettings, Route.IsResettable);
         Origins.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), origin);
         ConnectionPoolerErrorClassifier.Record(_connectionString, !server.IsDirect);
     }
 
-    private sealed record Origin(int Generation, long ServerStart, bool IsReadOnly, bool IsReadCommitted, bool IsDirect, bool UsesPlannerSettings);
+    private sealed record Origin(
+        int Generation, long ServerStart, bool IsReadOnly, bool IsReadCommitted, bool IsDirect, bool UsesPlannerSettings, bool IsResettable);
 
     private sealed record Pool(string? Host, string? User, NpgsqlDataSource Source);
 }

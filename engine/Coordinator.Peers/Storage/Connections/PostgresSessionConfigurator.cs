@@ -40,8 +40,12 @@ internal static class PostgresSessionConfigurator
     /// <summary>Applies the planner settings to one transaction on a pooler's session.</summary>
     public static readonly string LocalPlannerSetup = $"DO $$ BEGIN {PlannerSettings("LOCAL")} END $$";
 
+    /// <summary>Makes one transaction on a pooler's session yield to a reset of the database.</summary>
+    public static readonly string LocalLockWaitSetup = $"DO $$ BEGIN {TableLockDeadlockGuard.LimitLockWaitsSql("LOCAL")} END $$";
+
     private static readonly Session Direct = new(Setup: null);
     private static readonly Session Uninitialized = new($"DO $$ BEGIN {Settings("LOCAL", yieldsToResets: false)} END $$");
+    private static readonly Session UninitializedResettable = new($"DO $$ BEGIN {Settings("LOCAL", yieldsToResets: true)} END $$");
 
     // The socket identifies a physical connection, which outlives the NpgsqlConnection objects that borrow it.
     private static readonly ConditionalWeakTable<Socket, Session> Sessions = [];
@@ -120,8 +124,13 @@ internal static class PostgresSessionConfigurator
     private static string IfDirect(NpgsqlConnection connection, string settings) =>
         $"DO $$ BEGIN IF {IsOwnBackend(connection)} THEN {settings} {DirectOnly} END IF; END $$;";
 
-    private static string? SetupOf(NpgsqlConnection connection) =>
-        (Sessions.TryGetValue(NpgsqlSocketAccessor.Of(connection), out Session? session) ? session : Uninitialized).Setup;
+    private static string? SetupOf(NpgsqlConnection connection)
+    {
+        if (Sessions.TryGetValue(NpgsqlSocketAccessor.Of(connection), out Session? session))
+            return session.Setup;
+
+        return (ConnectionSource.IsResettable(connection) ? UninitializedResettable : Uninitialized).Setup;
+    }
 
     // A pooler can keep a client connected while PostgreSQL restarts or fails over. The error code is the one that a
     // direct connection receives in that case. Npgsql then closes the connections, so the new server is checked (safety

@@ -47,15 +47,12 @@ internal static class SchemaMigrator
     /// </summary>
     public static async Task<int> ReadLevelAsync(NpgsqlConnection connection)
     {
-        await using var read = new NpgsqlCommand(
+        await using NpgsqlBatch read = ConnectionSource.CreateBatch(connection, new NpgsqlBatchCommand(
             """
             SELECT substring(data FOR $1) FROM coordinator.peer p JOIN coordinator.snapshot_chunk c
             ON (c.group_id, c.peer_id, c.epoch, c.snapshot_id, c.chunk) = (p.group_id, p.peer_id, p.snapshot_epoch, p.snapshot_id, 0)
-            """,
-            connection)
-        {
-            Parameters = { new() { Value = CoordinationState.FeatureLevelBytes } },
-        };
+            """));
+        read.Add(CoordinationState.FeatureLevelBytes);
         await using NpgsqlDataReader reader = await read.ExecuteReaderAsync();
         int? lowest = null;
         while (await reader.ReadAsync())

@@ -68,7 +68,7 @@ internal sealed record PrimaryInstanceRow(Guid? Address, string Name, bool Lives
     /// <returns>The primary, or null if there is no row and instances connect directly.</returns>
     public static async Task<PrimaryInstanceRow?> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        await using NpgsqlCommand read = new(ReadSql, connection);
+        await using NpgsqlBatch read = ConnectionSource.CreateBatch(connection, new NpgsqlBatchCommand(ReadSql));
         await using NpgsqlDataReader row = await read.ExecuteReaderAsync(cancellationToken);
         return await row.ReadAsync(cancellationToken) ? Parse(row) : null;
     }
