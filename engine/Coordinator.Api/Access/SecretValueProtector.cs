@@ -192,7 +192,7 @@ internal sealed class SecretValueProtector(Func<IReadOnlyList<SecretKey>> keys, 
             return command;
 
         PutConfig[] passwords = [.. PutsOf(command).Where(IsPassword)];
-        bool needsGeneratedKey = Keys.Count == 0 && CanEncrypt && (passwords.Length > 0 || PutsOf(command).Any(MustEncrypt));
+        bool needsGeneratedKey = Keys.Count == 0 && (passwords.Length > 0 || PutsOf(command).Any(MustEncrypt)) && CanEncrypt;
         if (passwords.Length == 0 && !needsGeneratedKey)
             return Encrypt(command, Keys is [var first, ..] ? first : null, []);
 
