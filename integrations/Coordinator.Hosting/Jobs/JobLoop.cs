@@ -305,14 +305,13 @@ internal sealed class JobLoop(
         }
         catch (CoordinatorException e) when (IsStaleJobState(e.Code))
         {
-            // Do not wait for an update that has already arrived.
-            if (e.Code == ErrorCode.RunNotDue || ReferenceEquals(info, state.Info))
-                state.Rejected(step, e.Code, time.GetUtcNow());
+            state.Rejected(info, step, e.Code, time.GetUtcNow());
             return null;
         }
         _pause.Reset();
         if (run is null)
         {
+            state.Occupied(info, time.GetUtcNow(), _pause.NextDelayWithJitter());
             await LogOccupiedAsync(stopping);
             return null;
         }
@@ -379,7 +378,6 @@ internal sealed class JobLoop(
 
     private async Task LogOccupiedAsync(CancellationToken stopping)
     {
-        state.Occupied(time.GetUtcNow(), _pause.NextDelayWithJitter());
         if (_hasLoggedOccupied)
             return;
         HoldingDescription? held = await client.Locks.DescribeAsync(state.Name, stopping);

@@ -400,7 +400,8 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     }
 
     /// <summary>Handles the cluster's rejection of an attempt to start a run.</summary>
-    public void Rejected(NextJobAction step, ErrorCode code, DateTimeOffset own)
+    /// <param name="seen">The update on which the attempt was based.</param>
+    public void Rejected(JobInfo seen, NextJobAction step, ErrorCode code, DateTimeOffset own)
     {
         lock (_gate)
         {
@@ -409,11 +410,11 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
             // The retry delay has not elapsed yet on the cluster's log time, which can lag behind real time. Try again
             // in a second.
             else if (code == ErrorCode.RunNotDue)
-                _notBefore = own + TimeSpan.FromSeconds(1);
+                PauseUntilUpdate(seen, own + TimeSpan.FromSeconds(1));
             // Any other rejection means that this instance's view of the job is out of date. Wait for the cluster to
             // send an update.
             else
-                _notBefore = own + NewsTimeout;
+                PauseUntilUpdate(seen, own + NewsTimeout);
         }
     }
 
@@ -422,10 +423,11 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
     /// client holds the job's lock without running the job. The cluster sends no notification when such a client
     /// releases the lock.
     /// </summary>
-    public void Occupied(DateTimeOffset own, TimeSpan pause)
+    /// <param name="seen">The update on which the attempt was based.</param>
+    public void Occupied(JobInfo seen, DateTimeOffset own, TimeSpan pause)
     {
         lock (_gate)
-            _notBefore = own + pause;
+            PauseUntilUpdate(seen, own + pause);
     }
 
     /// <summary>
@@ -501,6 +503,13 @@ internal sealed class LocalJobState(string name, ScheduledJobOptions options, Jo
             _lastEnd = (end.Token, null);
         if (_succeededAt > own)
             _succeededAt = own;
+    }
+
+    /// <summary>Each update ends a pause, including an update that has overtaken the response to the attempt.</summary>
+    private void PauseUntilUpdate(JobInfo seen, DateTimeOffset latest)
+    {
+        if (ReferenceEquals(seen, _info))
+            _notBefore = latest;
     }
 
     private NextJobAction Plan(JobInfo info, DateTimeOffset own) => JobRunPlanner.Next(Schedule, Rules, View(info, own), _clock.Of(own));

@@ -58,7 +58,7 @@ public sealed class LocalJobStateTests
         JobRunInfo early = Run("7.01:00", began: "7.01:00", ended: "7.01:00");
         state.Putting(At("01:00"));
         state.Report(Reported("7.01:00", early), At("7.01:00"));
-        state.Occupied(At("7.01:00"), TimeSpan.FromSeconds(1));
+        state.Occupied(state.Info!, At("7.01:00"), TimeSpan.FromSeconds(1));
 
         Assert.True(state.NeedsRegistration(At("01:00:12")));
         state.Putting(At("01:00:12"));
@@ -66,6 +66,28 @@ public sealed class LocalJobStateTests
 
         Assert.Equal(At("02:00"), state.Next(At("02:00")).Due);
         Assert.NotNull(state.FindProblem(At("03:00")));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void An_update_ends_the_pause_after_a_failed_attempt_even_if_it_overtakes_the_response(bool isOccupied)
+    {
+        LocalJobState state = New();
+        JobInfo seen = Reported("01:00");
+        DateTimeOffset now = At("02:00");
+        state.Report(seen, At("01:00"));
+        NextJobAction step = state.Next(now);
+        Action fail = isOccupied
+            ? () => state.Occupied(seen, now, TimeSpan.FromSeconds(1))
+            : () => state.Rejected(seen, step, ErrorCode.RunAlreadyStarted, now);
+
+        fail();
+        Assert.Null(state.Next(now).Due);
+
+        state.Report(Reported("01:00"), now);
+        fail();
+        Assert.Equal(now, state.Next(now).Due);
     }
 
     [Fact]
