@@ -43,11 +43,8 @@ internal sealed class OrleansGroupOptionsReader(
             section.Validate(services, log);
         options = configure?.Invoke(options) ?? options;
         options.Validate();
-        if (environment.IsDevelopmentOrTest())
-        {
-            foreach (string used in options.Databases.Values.Append(options.ConnectionString))
-                DatabaseRoute.Of(ConnectionStringReader.Read(used)).IsResettable = true;
-        }
+        foreach (string used in options.Databases.Values.Append(options.ConnectionString))
+            DatabaseRoute.SetResettable(used, environment.IsDevelopmentOrTest());
 
         options = options with { Replica = options.Replica with { MaxConfigurationMiB = storage.MaxConfigurationMiB } };
         // The credentials apply only to their own database.

@@ -93,6 +93,8 @@ internal sealed class InApplicationSettingsSource(
         Exception? cause = null;
         do
         {
+            // An attempt that has already waited, such as for a test's reset, is repeated immediately.
+            Task nextAttempt = Task.Delay(RetryDelay, connecting.Token);
             try
             {
                 // The code that runs before the host starts must not see the settings of another environment.
@@ -109,7 +111,7 @@ internal sealed class InApplicationSettingsSource(
             {
                 cause = e is OperationCanceledException ? cause : e;
             }
-            await Task.Delay(RetryDelay, connecting.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await nextAttempt.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         while (!connecting.IsCancellationRequested);
         throw new TimeoutException(

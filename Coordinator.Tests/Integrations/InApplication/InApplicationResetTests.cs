@@ -3,6 +3,9 @@ using Coordinator.Configuration;
 using Coordinator.Hosting;
 using Coordinator.InApplication;
 using Coordinator.Peers.Storage.Schema;
+using Coordinator.Replica.State;
+using Coordinator.Server.Instances;
+using Coordinator.Server.Instances.Tools;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -106,6 +109,29 @@ public sealed class InApplicationResetTests(PostgresServer server) : InApplicati
         await StartAndWriteDuringResetsAsync(connections, ConnectionString);
 
         Assert.False(await HasDeadlockedAsync());
+    }
+
+    [Theory]
+    [InlineData("schema_version")]
+    [InlineData("cluster")]
+    [InlineData("peer")]
+    [InlineData("snapshot_chunk")]
+    [InlineData("log_batch")]
+    public async Task Reading_the_settings_at_the_start_waits_for_a_slow_reset_without_holding_a_table(string firstLocked)
+    {
+        await StopAsync(await StartAsync(In("Testing")));
+        InstanceDatabase database = InstanceDatabase.Of(new() { ConnectionString = ConnectionString }, isResettable: true);
+        await using NpgsqlConnection reset = await LockAsync($"coordinator.{firstLocked}");
+
+        Task<CoordinationState> read = StoredStateReader.ReadAsync(database, CancellationToken.None);
+        await UntilBlockingAsync(reset);
+        await using NpgsqlCommand lockOthers = new(
+            "LOCK coordinator.schema_version, coordinator.cluster, coordinator.peer, coordinator.log, coordinator.log_batch, coordinator.snapshot_chunk",
+            reset);
+        await lockOthers.ExecuteNonQueryAsync();
+        await StallAsync(reset, TimeSpan.FromSeconds(1));
+
+        Assert.True((await read).AppliedIndex > 0);
     }
 
     [PgBouncerTheory]

@@ -98,12 +98,18 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
         return connection;
     }
 
-    /// <summary>Delays the statement that waits for a table of <see cref="LockAsync"/>, and then releases it.</summary>
-    protected async Task StallAsync(NpgsqlConnection locking, TimeSpan delay)
+    /// <summary>Waits until a statement waits for a table of <see cref="LockAsync"/>.</summary>
+    protected async Task UntilBlockingAsync(NpgsqlConnection locking)
     {
         using CancellationTokenSource timeout = new(WaitTimeout);
         while (!await IsTrueAsync($"SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND {locking.ProcessID} = ANY (pg_blocking_pids(pid)))"))
             await Task.Delay(20, timeout.Token);
+    }
+
+    /// <summary>Delays the statement that waits for a table of <see cref="LockAsync"/>, and then releases it.</summary>
+    protected async Task StallAsync(NpgsqlConnection locking, TimeSpan delay)
+    {
+        await UntilBlockingAsync(locking);
         await Task.Delay(delay);
         await using NpgsqlCommand release = new("ROLLBACK", locking);
         await release.ExecuteNonQueryAsync();

@@ -115,7 +115,7 @@ internal static class SurvivorReader
             SET LOCAL enable_bitmapscan = off
             """);
         await begin.ExecuteNonQueryAsync(cancellationToken);
-        await ConnectionSource.LimitLockWaitsAsync(connection, cancellationToken);
+        await TableLockDeadlockGuard.ShareAllAsync(connection);
     }
 
     /// <summary>

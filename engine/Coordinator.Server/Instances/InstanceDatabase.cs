@@ -54,7 +54,7 @@ internal sealed record InstanceDatabase(string ConnectionString, DatabaseLogin L
     public static InstanceDatabase Of(InstanceOptions options, bool isResettable, ILogger? log = null)
     {
         InstanceDatabase database = Of(options, log);
-        database.Route.IsResettable = isResettable;
+        DatabaseRoute.SetResettable(database.ConnectionString, isResettable);
         return database;
     }
 

@@ -27,8 +27,8 @@ internal sealed class DatabaseRoute(string[] hosts)
     /// <summary>Whether the latest connection passed through a pooler.</summary>
     public bool IsPooled { get; private set; }
 
-    /// <summary>Whether a developer or a test is allowed to empty the database. Applies to later connections.</summary>
-    public bool IsResettable { get; set; }
+    /// <summary>Whether a developer or a test is allowed to empty the database.</summary>
+    public bool IsResettable { get; private set; }
 
     public bool HasSeveralHosts => hosts.Length > 1;
 
@@ -51,6 +51,10 @@ internal sealed class DatabaseRoute(string[] hosts)
     public static DatabaseRoute Of(NpgsqlConnectionStringBuilder settings) => Routes.GetOrAdd(
         (settings.Host, settings.Port, settings.Database, settings.Username, settings.Options, settings.ApplicationName),
         _ => new DatabaseRoute((settings.Host ?? "").Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)));
+
+    /// <summary>Sets <see cref="IsResettable"/> for later connections. The host that was configured last decides.</summary>
+    public static void SetResettable(string connectionString, bool isResettable) =>
+        Of(ConnectionStringReader.Read(connectionString)).IsResettable = isResettable;
 
     /// <summary>Returns the chosen host, after a search if the choice is in doubt.</summary>
     /// <inheritdoc cref="WritableHostSearch.RunAsync" path="/param"/>

@@ -44,8 +44,8 @@ internal static class PostgresSessionConfigurator
     public static readonly string LocalLockWaitSetup = $"DO $$ BEGIN {TableLockDeadlockGuard.LimitLockWaitsSql("LOCAL")} END $$";
 
     private static readonly Session Direct = new(Setup: null);
-    private static readonly Session Uninitialized = new($"DO $$ BEGIN {Settings("LOCAL", yieldsToResets: false)} END $$");
-    private static readonly Session UninitializedResettable = new($"DO $$ BEGIN {Settings("LOCAL", yieldsToResets: true)} END $$");
+    private static readonly Session Uninitialized = new($"DO $$ BEGIN {Settings("LOCAL", isResettable: false)} END $$");
+    private static readonly Session UninitializedResettable = new($"DO $$ BEGIN {Settings("LOCAL", isResettable: true)} END $$");
 
     // The socket identifies a physical connection, which outlives the NpgsqlConnection objects that borrow it.
     private static readonly ConditionalWeakTable<Socket, Session> Sessions = [];
@@ -58,20 +58,20 @@ internal static class PostgresSessionConfigurator
     }
 
     /// <summary>Returns the statement that initializes a connection that keeps the database's commit mode.</summary>
-    public static string BasicSetup(NpgsqlConnection connection, ConnectionProfile profile, bool yieldsToResets) => IfDirect(
+    public static string BasicSetup(NpgsqlConnection connection, ConnectionProfile profile, bool isResettable) => IfDirect(
         connection,
         $"""
         {(profile.UsesPlannerSettings ? PlannerSettings("SESSION") : "")}
-        {(yieldsToResets ? TableLockDeadlockGuard.LimitLockWaitsSql("SESSION") : "")}
+        {(isResettable ? TableLockDeadlockGuard.LimitLockWaitsSql("SESSION") : "")}
         BEGIN SET {DetectDisconnect} END;
         """);
 
     /// <summary>Initializes a new physical connection for durable writes.</summary>
-    public static async Task<PostgresServerState> InitializeAsync(NpgsqlConnection connection, bool yieldsToResets)
+    public static async Task<PostgresServerState> InitializeAsync(NpgsqlConnection connection, bool isResettable)
     {
         PostgresServerState server = await PostgresServerState.ReadAsync(
-            connection, IfDirect(connection, Settings("SESSION", yieldsToResets)), InitializeTimeoutSeconds);
-        Sessions.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), server.IsDirect ? Direct : Pooled(server.StartedAt, yieldsToResets));
+            connection, IfDirect(connection, Settings("SESSION", isResettable)), InitializeTimeoutSeconds);
+        Sessions.AddOrUpdate(NpgsqlSocketAccessor.Of(connection), server.IsDirect ? Direct : Pooled(server.StartedAt, isResettable));
         return server;
     }
 
@@ -135,13 +135,13 @@ internal static class PostgresSessionConfigurator
     // A pooler can keep a client connected while PostgreSQL restarts or fails over. The error code is the one that a
     // direct connection receives in that case. Npgsql then closes the connections, so the new server is checked (safety
     // rule 7) and the peers reactivate (safety rule 4).
-    private static Session Pooled(long serverStart, bool yieldsToResets) => new(FormattableString.Invariant(
+    private static Session Pooled(long serverStart, bool isResettable) => new(FormattableString.Invariant(
         $"""
         DO $$ BEGIN
         IF {ServerStart} <> {serverStart} THEN
             RAISE admin_shutdown USING MESSAGE = 'The PostgreSQL server behind the connection pooler was restarted or replaced';
         END IF;
-        {Settings("LOCAL", yieldsToResets)}
+        {Settings("LOCAL", isResettable)}
         END $$
         """));
 
@@ -161,11 +161,11 @@ internal static class PostgresSessionConfigurator
     // Not every PostgreSQL version has transaction_timeout, and not every operating system supports
     // client_connection_check_interval. Do not add default_transaction_read_only, because operators use it to freeze a
     // database that is being replaced.
-    private static string Settings(string scope, bool yieldsToResets) =>
+    private static string Settings(string scope, bool isResettable) =>
         $"""
         SET {scope} synchronous_commit = on;
         SET {scope} statement_timeout = 0;
-        {(yieldsToResets ? TableLockDeadlockGuard.LimitLockWaitsSql(scope) : $"SET {scope} lock_timeout = 0;")}
+        {(isResettable ? TableLockDeadlockGuard.LimitLockWaitsSql(scope) : $"SET {scope} lock_timeout = 0;")}
         SET {scope} idle_in_transaction_session_timeout = '5s';
         SET {scope} client_min_messages = warning;
         {PlannerSettings(scope)}

@@ -43,7 +43,7 @@ internal static class TableLockDeadlockGuard
             DO $$ DECLARE wanted text; BEGIN LOOP
                 BEGIN
                     IF wanted IS NOT NULL THEN EXECUTE format('LOCK coordinator.%I IN ACCESS SHARE MODE', wanted); END IF;
-                    FOREACH wanted IN ARRAY ARRAY['cluster', 'peer', 'log', 'log_batch', 'snapshot_chunk'] LOOP
+                    FOREACH wanted IN ARRAY ARRAY['schema_version', 'cluster', 'peer', 'log', 'log_batch', 'snapshot_chunk'] LOOP
                         CONTINUE WHEN to_regclass('coordinator.' || wanted) IS NULL;
                         EXECUTE format('LOCK coordinator.%I IN ACCESS SHARE MODE NOWAIT', wanted);
                     END LOOP;
