@@ -115,7 +115,9 @@ internal static class SurvivorReader
             SET LOCAL enable_bitmapscan = off
             """);
         await begin.ExecuteNonQueryAsync(cancellationToken);
-        await TableLockDeadlockGuard.ShareAllAsync(connection);
+        // Elsewhere, the command timeout must limit the wait for each table instead of their sum.
+        if (ConnectionSource.IsResettable(connection))
+            await TableLockDeadlockGuard.ShareAllAsync(connection);
     }
 
     /// <summary>
