@@ -26,7 +26,7 @@ internal sealed class BuildComparison(CompareOptions options, string baseline, C
             if (Rows.Contains(BenchmarkCase.Cold))
                 await MeasureColdAsync(host);
             for (int round = 0; round < options.Rounds && Rows.Any(row => row != BenchmarkCase.Cold); round++)
-                await MeasureWarmAsync(host);
+                await MeasureWarmAsync(host, isBaselineFirst: round % 2 == 0);
 
             Report(host);
             _slices.Clear();
@@ -45,29 +45,34 @@ internal sealed class BuildComparison(CompareOptions options, string baseline, C
         }));
     }
 
-    private async Task MeasureWarmAsync(string host)
+    private async Task MeasureWarmAsync(string host, bool isBaselineFirst)
     {
-        await using MeasuredServers own = await MeasuredServers.StartAsync(host, build: null, stopped);
-        await using MeasuredServers other = await MeasuredServers.StartAsync(host, baseline, stopped);
-        await ComparedSystems.WarmUpAsync([own.Target, other.Target], options.WarmUp, stopped);
+        await using MeasuredServers first = await MeasuredServers.StartAsync(host, isBaselineFirst ? baseline : null, stopped);
+        await using MeasuredServers second = await MeasuredServers.StartAsync(host, isBaselineFirst ? null : baseline, stopped);
+        (IBenchmarkTarget own, IBenchmarkTarget other) = isBaselineFirst ? (second.Target, first.Target) : (first.Target, second.Target);
+
+        // The warm-up alternates too. Otherwise, the first build would get less load while the client compiles a row.
+        foreach (BenchmarkCase row in ComparedSystems.WarmUpRows)
+            await AlternateAsync(own, other, row, options.WarmUp / ComparedSystems.WarmUpRows.Count);
 
         foreach (BenchmarkCase row in Rows.Where(row => row != BenchmarkCase.Cold))
-        {
-            await using Workload ownLoad = await own.Target.PrepareAsync(row, stopped);
-            await using Workload otherLoad = await other.Target.PrepareAsync(row, stopped);
-            (IBenchmarkTarget Target, Workload Load)[] builds = [(own.Target, ownLoad), (other.Target, otherLoad)];
-            Task<List<BenchmarkTargetResult>[]> AlternateAsync(int slices) =>
-                AlternatingRounds.MeasureAsync(builds, slices, build => WorkloadRunner.RunAsync(build.Target, build.Load, row, Slice, stopped));
-
-            await AlternateAsync(slices: 1);
-            Record(row, await AlternateAsync((int)(row.Periods * options.Duration / Slice)));
-        }
+            Record(row, await AlternateAsync(own, other, row, Slice + (row.Periods * options.Duration)), skipped: 1);
     }
 
-    private void Record(BenchmarkCase row, List<BenchmarkTargetResult>[] builds)
+    /// <returns>The slices of each build.</returns>
+    private async Task<List<BenchmarkTargetResult>[]> AlternateAsync(IBenchmarkTarget own, IBenchmarkTarget other, BenchmarkCase row, TimeSpan duration)
+    {
+        await using Workload ownLoad = await own.PrepareAsync(row, stopped);
+        await using Workload otherLoad = await other.PrepareAsync(row, stopped);
+        (IBenchmarkTarget Target, Workload Load)[] builds = [(own, ownLoad), (other, otherLoad)];
+        return await AlternatingRounds.MeasureAsync(
+            builds, (int)(duration / Slice), build => WorkloadRunner.RunAsync(build.Target, build.Load, row, Slice, stopped));
+    }
+
+    private void Record(BenchmarkCase row, List<BenchmarkTargetResult>[] builds, int skipped = 0)
     {
         _slices.TryAdd(row, []);
-        _slices[row].AddRange(builds[0].Zip(builds[1]));
+        _slices[row].AddRange(builds[0].Zip(builds[1]).Skip(skipped));
     }
 
     private void Report(string host)

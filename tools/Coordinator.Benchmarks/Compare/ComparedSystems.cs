@@ -16,7 +16,7 @@ internal sealed class ComparedSystems(
     private static readonly BenchmarkCase ColdLocks = BenchmarkCase.Cold with { Name = "lock" };
 
     // The first row uses every client, so that all of them find the leader, as long-lived busy clients do.
-    private static readonly BenchmarkCase[] WarmUpRows =
+    public static readonly IReadOnlyList<BenchmarkCase> WarmUpRows =
     [
         new("lock", 100) { Connections = BenchmarkCase.MaxConnections }, new("put-100", 100) { Connections = BenchmarkCase.MaxConnections },
         new("get-linearizable", 100), new("lease-renew", 100), BenchmarkCase.All.Single(row => row.Name == "watch-fanout"),
@@ -42,16 +42,6 @@ internal sealed class ComparedSystems(
     {
         await using SiloCluster spare = await SiloCluster.StartAsync(isOrleans: false, stopped);
         await WorkloadRunner.WarmUpAsync(new CoordinatorBenchmarkTarget(spare, "spare"), ColdLocks, 2 * ColdPeriod, stopped);
-    }
-
-    /// <summary>Puts each system under load for the duration. The systems take turns with each row.</summary>
-    public static async Task WarmUpAsync(IBenchmarkTarget[] systems, TimeSpan duration, CancellationToken stopped)
-    {
-        foreach (BenchmarkCase row in WarmUpRows)
-        {
-            foreach (IBenchmarkTarget system in systems)
-                await WorkloadRunner.WarmUpAsync(system, row, duration / WarmUpRows.Length, stopped);
-        }
     }
 
     public static Task<BenchmarkTargetResult> MeasureColdLocksAsync(IBenchmarkTarget system, CancellationToken stopped) =>
@@ -116,10 +106,11 @@ internal sealed class ComparedSystems(
             await MeasureAsync(zooKeeper, row);
     }
 
-    private Task WarmUpAsync(IBenchmarkTarget system, TimeSpan duration)
+    private async Task WarmUpAsync(IBenchmarkTarget system, TimeSpan duration)
     {
         progress.Begin($"warming up {system.Name}");
-        return WarmUpAsync([system], duration, stopped);
+        foreach (BenchmarkCase row in WarmUpRows)
+            await WorkloadRunner.WarmUpAsync(system, row, duration / WarmUpRows.Count, stopped);
     }
 
     private Task MeasureColdAsync(IBenchmarkTarget system) => MeasuresCold
