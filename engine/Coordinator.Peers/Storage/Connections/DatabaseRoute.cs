@@ -52,7 +52,7 @@ internal sealed class DatabaseRoute(string[] hosts)
         (settings.Host, settings.Port, settings.Database, settings.Username, settings.Options, settings.ApplicationName),
         _ => new DatabaseRoute((settings.Host ?? "").Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)));
 
-    /// <summary>Sets <see cref="IsResettable"/> for later connections. The host that was configured last decides.</summary>
+    /// <summary>Sets <see cref="IsResettable"/> for later connections. The last call in a process decides.</summary>
     public static void SetResettable(string connectionString, bool isResettable) =>
         Of(ConnectionStringReader.Read(connectionString)).IsResettable = isResettable;
 
