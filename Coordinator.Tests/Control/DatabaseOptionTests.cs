@@ -30,8 +30,7 @@ public sealed class DatabaseOptionTests(PostgresServer server) : InApplicationTe
     [InlineData("recover plan --database shop", false)]
     public void Other_options_with_the_same_name_keep_their_meaning(string line, bool connects)
     {
-        using StopSignalHandler signals = new();
-        ParseResult parsed = CommandLineApplication.Parse(CommandLineApplication.Build(signals), line.Split(' '));
+        ParseResult parsed = CommandLineApplication.Parse(line.Split(' '));
 
         Assert.Empty(parsed.Errors);
         Assert.Equal(connects ? "shop" : null, parsed.GetValue(DatabaseOption.Option));

@@ -67,8 +67,7 @@ public sealed partial class CommandExamplesTests(InProcessGroupFixture group) : 
 
     private static string[] ErrorsIn(string command, bool isComplete)
     {
-        using StopSignalHandler signals = new();
-        ParseResult parsed = CommandLineApplication.Build(signals).Parse(WordsOf(command), new ParserConfiguration { ResponseFileTokenReplacer = null });
+        ParseResult parsed = CommandLineApplication.Root.Parse(WordsOf(command), new ParserConfiguration { ResponseFileTokenReplacer = null });
         return
         [
             .. parsed.UnmatchedTokens.Select(word => $"Unknown word: {word}"),

@@ -64,10 +64,8 @@ public sealed partial class ReferenceTablesTests
     [Fact]
     public void The_coordctl_page_lists_every_command_with_its_arguments_and_options()
     {
-        using StopSignalHandler signals = new();
-
         new GeneratedSection("docs/reference/coordctl.md", "commands")
-            .AssertRows(["Command", "Description"], RowsOf(CommandLineApplication.Build(signals), ""));
+            .AssertRows(["Command", "Description"], RowsOf(CommandLineApplication.Root, ""));
     }
 
     [Fact]

@@ -107,9 +107,8 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
         await app.StartAsync();
         await QuoteSecretInFailuresAsync(app);
         await File.WriteAllTextAsync(Path.Combine(Folder, "settings.env"), $"vault__Db={Marker}4\nvault__New={Marker}5\nVAULT__E={Marker}6");
-        using StopSignalHandler signals = new();
         long old = await app.PlantAsync();
-        foreach ((string name, Command command) in CommandsOf(CommandLineApplication.Build(signals), ""))
+        foreach ((string name, Command command) in CommandsOf(CommandLineApplication.Root, ""))
         {
             // These commands start a program, write raw bytes or never end, and therefore need their own process.
             bool needsProcess = name is "config export" or "config get" or "config watch" || command.Arguments.Any(argument => argument.Name == "command");

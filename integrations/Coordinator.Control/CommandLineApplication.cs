@@ -20,10 +20,16 @@ namespace Coordinator.Control;
 /// <summary>Builds the command tree and maps failures to messages and exit codes.</summary>
 internal static class CommandLineApplication
 {
+    // Disable System.CommandLine's response files, so that an argument can begin with @.
+    private static readonly ParserConfiguration Parser = new() { ResponseFileTokenReplacer = null };
+
+    /// <summary>The tree that all runs share, because a static option keeps every tree that contains it alive.</summary>
+    internal static RootCommand Root { get; } = Build();
+
     public static async Task<int> RunAsync(string[] args)
     {
         using StopSignalHandler signals = new();
-        ParseResult parsed = Parse(Build(signals), args);
+        ParseResult parsed = Parse(args);
         bool runs = RunsProgram(parsed);
         // A missing subcommand prints the full help. Other usage errors print one line.
         if (parsed.Action is ParseErrorAction && (parsed.UnmatchedTokens.Count > 0 || parsed.CommandResult.Command.Subcommands.Count == 0))
@@ -35,7 +41,7 @@ internal static class CommandLineApplication
         {
             await using IAsyncDisposable? database = await GlobalOptions.OpenDatabaseAsync(parsed, signals.Stopping);
             int code = await parsed.InvokeAsync(
-                new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, signals.Stopping);
+                new CommandInvocation(signals) { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, signals.Stopping);
             return parsed.Action is ParseErrorAction ? runs ? ExitCode.NotRun : ExitCode.Usage : code;
         }
         catch (IOException e) when (CommandOutputWriter.IsBrokenPipe(e))
@@ -53,16 +59,18 @@ internal static class CommandLineApplication
     public static bool RunsProgram(ParseResult parsed) =>
         parsed.CommandResult.Command.Name is LockAndElectCommands.Lock or LockAndElectCommands.Elect or JobRunCommand.Run;
 
-    internal static ParseResult Parse(RootCommand root, string[] args)
+    internal static ParseResult Parse(string[] args)
     {
-        // Disable System.CommandLine's response files, so that an argument can begin with @.
-        ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
-        return RunsProgram(parsed) && DatabaseOption.BelongsToProgram(parsed) && parsed.CommandResult.Command.Options.Remove(DatabaseOption.Option)
-            ? Parse(root, args)
-            : parsed;
+        ParseResult parsed = Root.Parse(args, Parser);
+        if (!RunsProgram(parsed) || !DatabaseOption.BelongsToProgram(parsed))
+            return parsed;
+
+        RootCommand withoutOption = Build();
+        withoutOption.Parse(args, Parser).CommandResult.Command.Options.Remove(DatabaseOption.Option);
+        return withoutOption.Parse(args, Parser);
     }
 
-    internal static RootCommand Build(StopSignalHandler signals)
+    private static RootCommand Build()
     {
         RootCommand root =
             new("The Coordinator command-line tool. Exit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no server responded, 4 outcome unknown.");
@@ -70,8 +78,8 @@ internal static class CommandLineApplication
         CommandOutputWriter.AddOptions(root);
         Command[] commands =
         [
-            LockAndElectCommands.BuildLock(signals), LockAndElectCommands.BuildElect(signals), LeaseCommands.Build(),
-            JobCommands.List(), JobCommands.Build(signals), PartitionCommands.List(), PartitionCommands.Build(),
+            LockAndElectCommands.BuildLock(), LockAndElectCommands.BuildElect(), LeaseCommands.Build(),
+            JobCommands.List(), JobCommands.Build(), PartitionCommands.List(), PartitionCommands.Build(),
             WaitCommands.Why(), WaitCommands.Waits(), WaitCommands.Holders(), LockHistoryCommand.Build(),
             LockInspectionCommands.RequestRelease(), LockInspectionCommands.ForceRelease(), HandOverCommand.Build(),
             ConfigCommands.Build(), ClusterCommands.Status(), ClusterCommands.Sessions(),

@@ -81,8 +81,7 @@ public sealed partial class GracePeriodRemedyTests(PostgresServer server) : InAp
     [InlineData("config drop app/")]
     public void Other_remedies_accept_a_database(string command)
     {
-        using StopSignalHandler signals = new();
-        Assert.Empty(CommandLineApplication.Build(signals).Parse($"{command} --database Host=db").Errors);
+        Assert.Empty(CommandLineApplication.Root.Parse($"{command} --database Host=db").Errors);
     }
 
     protected override void Register(IHostApplicationBuilder builder, string folder)

@@ -37,9 +37,9 @@ internal static class JobCommands
         return jobs;
     }
 
-    public static Command Build(StopSignalHandler signals) => new("job", "Shows, runs, stops, pauses or removes a scheduled job, and lists failed runs.")
+    public static Command Build() => new("job", "Shows, runs, stops, pauses or removes a scheduled job, and lists failed runs.")
     {
-        JobRunCommand.Build(signals),
+        JobRunCommand.Build(),
         Show(),
         JobRequestCommands.RunNow(Name, Partitions),
         JobRequestCommands.Outcome(Name),

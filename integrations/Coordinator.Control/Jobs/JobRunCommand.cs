@@ -22,7 +22,7 @@ internal static class JobRunCommand
     /// <summary>A command that ignores SIGTERM is killed after this delay.</summary>
     private static readonly TimeSpan KillDelay = TimeSpan.FromSeconds(30);
 
-    public static Command Build(StopSignalHandler signals)
+    public static Command Build()
     {
         Argument<string> name = new("name") { Description = "The job's name.", CompletionSources = { NameCompletionProvider.Jobs } };
         Argument<string[]> commandLine = new("command") { Description = "The command to run and its arguments, after --.", Arity = ArgumentArity.OneOrMore };
@@ -79,7 +79,8 @@ internal static class JobRunCommand
             using LockLossReasonDetector whyLost = new();
             JobRunCommandOptions options = new(parsed.GetValue(ifLost) == StartAgain, parsed.GetValue(restore), parsed.GetValue(now), parsed.GetValue(verbose));
             JobProcessRunner process = new(
-                parsed.GetRequiredValue(commandLine), signals, whyLost, options.IsAgainIfLost, parsed.GetValue(limit), KillDelay, parsed.GetValue(retries),
+                parsed.GetRequiredValue(commandLine), CommandInvocation.SignalsOf(parsed), whyLost,
+                options.IsAgainIfLost, parsed.GetValue(limit), KillDelay, parsed.GetValue(retries),
                 parsed.GetValue(retryDelay) ?? TimeSpan.FromMinutes(1), parsed.GetValue(trustExitCode));
             await using CoordinatorClient client = GlobalOptions.Open(parsed, parsed.GetValue(ttl), whyLost);
             return await new CronInvocationHandler(

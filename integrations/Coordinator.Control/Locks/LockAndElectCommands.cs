@@ -17,7 +17,7 @@ internal static class LockAndElectCommands
     public const string Lock = "lock";
     public const string Elect = "elect";
 
-    public static Command BuildLock(StopSignalHandler signals)
+    public static Command BuildLock()
     {
         Held held = new();
         Option<bool> shared = new("--shared") { Description = "Runs concurrently with other --shared commands. A command without --shared runs alone." };
@@ -38,7 +38,7 @@ internal static class LockAndElectCommands
         {
             held.Name, held.CommandLine, held.Wait, held.Ttl, held.Label, shared, limit, atLeast,
         };
-        command.SetAction((parsed, cancelled) => RunAsync(parsed, held, signals, async (client, options) =>
+        command.SetAction((parsed, cancelled) => RunAsync(parsed, held, async (client, options) =>
         {
             string name = parsed.GetRequiredValue(held.Name);
             options = options with { AtLeastFor = parsed.GetValue(atLeast) ?? TimeSpan.Zero };
@@ -55,7 +55,7 @@ internal static class LockAndElectCommands
         return command;
     }
 
-    public static Command BuildElect(StopSignalHandler signals)
+    public static Command BuildElect()
     {
         Held held = new();
         Option<string> value = new("--value")
@@ -70,7 +70,7 @@ internal static class LockAndElectCommands
         {
             held.Name, held.CommandLine, held.Wait, held.Ttl, held.Label, value,
         };
-        command.SetAction((parsed, cancelled) => RunAsync(parsed, held, signals, async (client, options) =>
+        command.SetAction((parsed, cancelled) => RunAsync(parsed, held, async (client, options) =>
             await client.Elections.CampaignAsync(
                 parsed.GetRequiredValue(held.Name), parsed.GetRequiredValue(value), options, cancelled), usualWait: null, cancelled));
         return command;
@@ -79,7 +79,7 @@ internal static class LockAndElectCommands
     /// <summary>Acquires the lock, semaphore or leadership, and then runs the child process.</summary>
     /// <param name="usualWait">The wait time if --wait is omitted, or null to wait without limit.</param>
     private static async Task<int> RunAsync(
-        ParseResult parsed, Held held, StopSignalHandler signals, Func<CoordinatorClient, AcquireOptions, Task<HoldingHandle>> acquire,
+        ParseResult parsed, Held held, Func<CoordinatorClient, AcquireOptions, Task<HoldingHandle>> acquire,
         TimeSpan? usualWait, CancellationToken cancelled)
     {
         using LockLossReasonDetector whyLost = new();
@@ -91,7 +91,7 @@ internal static class LockAndElectCommands
         Task<HoldingHandle> acquiring = acquire(client, held.OptionsOf(parsed, wait));
         await EndGracePeriodCommand.ExplainWaitAsync(client, parsed.GetRequiredValue(held.Name), acquiring);
         await using HoldingHandle handle = await acquiring;
-        return await RunChildAsync(parsed.GetRequiredValue(held.CommandLine), handle, signals, whyLost);
+        return await RunChildAsync(parsed.GetRequiredValue(held.CommandLine), handle, CommandInvocation.SignalsOf(parsed), whyLost);
     }
 
     /// <summary>Runs the child process. A leader stops on request, but a command under a lock can finish.</summary>
