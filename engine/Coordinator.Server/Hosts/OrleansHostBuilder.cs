@@ -39,6 +39,8 @@ internal static class OrleansHostBuilder
             AddMembership(silo, orleans, options);
             OrleansLoadStatistics.Disable(silo);
             OrleansTimerAligner.AddTo(silo);
+            // Orleans otherwise allocates about 20 MiB of caches for a million grains.
+            silo.Configure<GrainDirectoryOptions>(directory => directory.CacheSize = 10_000);
             silo.Services.PostConfigure<GrainTypeOptions>(GrainTypeFilter.RemoveForeign);
             silo.UseCoordinator(options.ToGroupOptions(connectionString) with
             {

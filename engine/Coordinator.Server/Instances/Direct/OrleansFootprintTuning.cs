@@ -14,8 +14,6 @@ internal static class OrleansFootprintTuning
 {
     public static void Configure(ISiloBuilder silo)
     {
-        // Orleans otherwise allocates about 20 MiB of caches for a million grains.
-        silo.Configure<GrainDirectoryOptions>(directory => directory.CacheSize = 1_000);
         // This analysis only reports slow grain calls.
         silo.Configure<SiloMessagingOptions>(messaging => messaging.GrainWorkloadAnalysisPeriod = TimeSpan.FromMinutes(1));
         // Orleans otherwise formats all of its options for messages that an instance never logs.
