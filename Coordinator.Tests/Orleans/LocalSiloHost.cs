@@ -23,6 +23,7 @@ internal sealed class LocalSiloHost(IHost host) : IAsyncDisposable
         IPEndPoint? seed = primary?.Details.SiloAddress.Endpoint;
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.UseOrleans(silo => configure(silo
+            .UseSmallCaches()
             .UseLocalhostClustering(FreePort.Find(), FreePort.Find(), seed)
             .Configure<ClusterMembershipOptions>(membership => membership.LivenessEnabled = false)
             .AddMemoryGrainStorageAsDefault()));

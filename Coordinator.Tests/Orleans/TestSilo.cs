@@ -54,7 +54,7 @@ internal sealed class TestSilo : IAsyncDisposable
         builder.UseOrleans(silo =>
         {
             silo.Configure<ClusterOptions>(cluster => cluster.ClusterId = cluster.ServiceId = "test");
-            silo.ConfigureEndpoints(IPAddress.Loopback, siloPort, gatewayPort);
+            silo.UseSmallCaches().ConfigureEndpoints(IPAddress.Loopback, siloPort, gatewayPort);
             silo.UseAdoNetClustering(members =>
             {
                 members.Invariant = OrleansTables.Invariant;

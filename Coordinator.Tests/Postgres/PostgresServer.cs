@@ -66,6 +66,7 @@ public sealed class PostgresServer : IAsyncLifetime
         if (_other is not null)
             await _other.DisposeAsync();
         await (_admin?.DisposeAsync() ?? ValueTask.CompletedTask);
+        ImplicitDataSources.DisposeAllOf(_folder);
         await EndAsync("QUIT");
         PostgresPrograms.RemoveSharedMemory(DataFolder);
         Directory.Delete(_folder, recursive: true);

@@ -1,5 +1,6 @@
 using System.Net;
 using Coordinator.Grains.Orleans;
+using Coordinator.Tests.Orleans;
 using Coordinator.Tests.Postgres;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
@@ -15,6 +16,7 @@ public static class InSiloTests
         string tables = OrleansTables.ConnectionString(builder.Configuration.GetConnectionString("shop")!);
         builder.Configuration["Coordinator:DataFolder"] = folder;
         builder.UseOrleans(silo => silo
+            .UseSmallCaches()
             .ConfigureEndpoints(IPAddress.Loopback, FreePort.Find(), gatewayPort: 0)
             .UseAdoNetClustering(options => (options.Invariant, options.ConnectionString) = (OrleansTables.Invariant, tables))
             .UseCoordinator("shop"));

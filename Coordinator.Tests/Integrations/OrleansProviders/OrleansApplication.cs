@@ -1,5 +1,6 @@
 using System.Net;
 using Coordinator.Client;
+using Coordinator.Tests.Orleans;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -41,7 +42,7 @@ internal sealed class OrleansApplication : IAsyncDisposable
         ]);
         builder.UseOrleans(silo =>
         {
-            silo.ConfigureEndpoints(IPAddress.Loopback, FreePort.Find(), FreePort.Find());
+            silo.UseSmallCaches().ConfigureEndpoints(IPAddress.Loopback, FreePort.Find(), FreePort.Find());
             silo.Configure<ClusterMembershipOptions>(membership => membership.TableRefreshTimeout = TimeSpan.FromMilliseconds(500));
             silo.Configure<ReminderOptions>(reminders => reminders.MinimumReminderPeriod = TimeSpan.FromMilliseconds(100));
             // The default Orleans handler would terminate the test process.
