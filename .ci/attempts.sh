@@ -15,6 +15,33 @@ attempt() {
     { [ -n "$(tests_that Failed "$folder"/*.trx)" ] && ! grep -qs 'run was aborted' "$folder"/*.trx; }
 }
 
+# Starts the first attempt of the tests named $1 in the background, where it gets only the processor time that nothing
+# else wants. run_tests evaluates it later, or runs it on a system without Linux's idle priority.
+early_name= early_pid=
+start_when_idle() {
+  command -v chrt >/dev/null || return 0
+  rm -rf "${results:?}/$1" && mkdir -p "$results/$1" || return
+  # Linux divides the processors among sessions first, and each server of a test has its own session.
+  setsid chrt --idle 0 bash -c '[ ! -w /proc/self/autogroup ] || echo 19 >/proc/self/autogroup
+    . .ci/results.sh; . .ci/attempts.sh; attempt "$@"' bash "$results/$1/1" "${@:2}" &>"$results/$1/output" &
+  early_name=$1 early_pid=$!
+  trap 'kill -- "-$early_pid"' EXIT
+}
+
+first_attempt() {
+  local code
+  if [ "$1" != "$early_name" ]; then
+    rm -rf "${results:?}/$1"
+    attempt "$results/$1/1" "${@:2}"
+    return
+  fi
+  wait "$early_pid"
+  code=$?
+  trap - EXIT
+  cat "$results/$1/output"
+  return "$code"
+}
+
 # Sums the attribute $1 over the <Counters …/> elements of the result files in the directory $2.
 count() {
   cat "$2"/*.trx 2>/dev/null | tr '\n' ' ' | grep -o '<Counters [^>]*>' |
@@ -32,8 +59,7 @@ run_tests() {
   local -A reasons=() timed_out=()
   shift 2
   [ "$category" != Availability ] || attempts=3
-  rm -rf "$folder"
-  attempt "$folder/1" "$@" || code=1
+  first_attempt "$name" "$@" || code=1
   executed=$(count executed "$folder/1")
   # Besides failing, an executed test can end in an error or a timeout, or be aborted.
   ((executed > 0 && executed == $(count passed "$folder/1") + $(count failed "$folder/1"))) || code=1

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Architecture;
 [Trait("Category", "Slow")]
 public sealed class AttemptsTests
 {
-    private const string Script = """
+    private const string Setup = """
         set -uo pipefail
         . .ci/results.sh
         . .ci/attempts.sh
@@ -26,8 +26,21 @@ public sealed class AttemptsTests
             "<Counters total=\"1\" executed=\"1\" $counters />" >"$6/a.trx"
           [ $outcome = Passed ]
         }
+
+        """;
+
+    private const string RunTests = Setup + """
         run_tests stage "$0"
         echo "$? $runs $(grep -c ^Attempt <<<"$reports") $(grep -cE '^  stage, attempt .: a \((timeout|stall): ' <<<"$repeats") $passed"
+        rm -r "$results"
+        """;
+
+    private const string RunTestsWhenIdle = Setup + """
+        export -f dotnet
+        unset outcomes && export outcomes=$1
+        start_when_idle stage
+        run_tests stage Processes
+        echo "$? $runs $(grep -c . <<<"$failed") $passed"
         rm -r "$results"
         """;
 
@@ -48,12 +61,24 @@ public sealed class AttemptsTests
     [InlineData("Processes", "none", false)]
     public async Task A_test_gets_exactly_these_attempts_and_each_failure_and_repeat_is_reported(string category, string outcomes, bool passes)
     {
-        string[] attempts = outcomes.Split(' '), arguments = ["-c", Script, category, $"{outcomes} pass"];
+        string[] attempts = outcomes.Split(' '), arguments = ["-c", RunTests, category, $"{outcomes} pass"];
 
         using Process bash = Process.Start(new ProcessStartInfo("bash", arguments) { WorkingDirectory = RepositoryRoot.Path, RedirectStandardOutput = true })!;
 
         int failures = attempts.Count(outcome => outcome is not ("pass" or "none"));
         int repeats = attempts.Skip(1).Count(outcome => outcome != "none");
         Assert.Equal($"{(passes ? 0 : 1)} {attempts.Length} {failures} {repeats} {(passes ? 1 : 0)}\n", await bash.StandardOutput.ReadToEndAsync());
+    }
+
+    [Theory]
+    [InlineData("pass", "0 0 0 1")]
+    [InlineData("violation", "1 0 1 0")]
+    [InlineData("none", "1 0 0 0")]
+    public async Task Tests_that_ran_in_the_background_are_evaluated_and_do_not_run_again(string outcome, string codeRunsFailedAndPassed)
+    {
+        using Process bash = Process.Start(
+            new ProcessStartInfo("bash", ["-c", RunTestsWhenIdle, "", outcome]) { WorkingDirectory = RepositoryRoot.Path, RedirectStandardOutput = true })!;
+
+        Assert.Equal($"{codeRunsFailedAndPassed}\n", await bash.StandardOutput.ReadToEndAsync());
     }
 }
