@@ -23,7 +23,7 @@ internal static class CommandLineApplication
     // Disable System.CommandLine's response files, so that an argument can begin with @.
     private static readonly ParserConfiguration Parser = new() { ResponseFileTokenReplacer = null };
 
-    /// <summary>The tree that all runs share, because a static option keeps every tree that contains it alive.</summary>
+    /// <summary>All runs share this tree, because a static option keeps every tree that contains it.</summary>
     internal static RootCommand Root { get; } = Build();
 
     public static async Task<int> RunAsync(string[] args)
