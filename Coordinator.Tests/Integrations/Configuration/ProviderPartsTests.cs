@@ -1,35 +1,27 @@
-using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using Coordinator.Client.Configuration.Parsing;
 using Coordinator.Configuration.Provider;
 using Coordinator.Configuration.Provider.Rollouts;
 using Coordinator.Settings.Values;
 using Microsoft.Extensions.Configuration.Memory;
+using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Integrations.Configuration;
 
 /// <summary>Tests the parts of the configuration provider that need no cluster.</summary>
 public sealed class ProviderPartsTests
 {
-    // DiagnosticListener announces a listener under the lock that unsubscribing takes. The test makes unsubscribing
-    // wait for an announcement instead, because a deadlock on the real lock would block all other tests.
     [Fact]
-    public void Disposing_a_provider_does_not_deadlock_with_building_a_host()
+    public async Task A_host_does_not_keep_a_disposed_provider_that_existed_when_it_was_built()
     {
-        using HostingListener first = new(), second = new();
-        using HostBuildObserver observer = new(new MemoryConfigurationProvider(new()), _ => { }, _ => { }, _ => { });
-        bool isAnnounced = false;
-        first.OnUnsubscribe = (observer, WaitForAnnouncement);
-        observer.OnNext(first);
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        (IHost host, WeakReference provider) = BuildWhileObserved(builder);
 
-        observer.Dispose();
-
-        Assert.True(isAnnounced);
-
-        void WaitForAnnouncement()
+        using (host)
         {
-            Thread building = new(() => observer.OnNext(second));
-            building.Start();
-            isAnnounced = building.Join(InProcessGroupFixture.WaitTimeout);
+            // Another test's host can be calling the observer right now.
+            await UntilAsync(() => !IsAliveAfterCollection(provider), "the provider is collected");
+            GC.KeepAlive(builder);
         }
     }
 
@@ -63,16 +55,17 @@ public sealed class ProviderPartsTests
         Assert.Equal(4345, Assert.Single(log.Lines).Id);
     }
 
-    private sealed class HostingListener() : DiagnosticListener("Microsoft.Extensions.Hosting")
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static (IHost Host, WeakReference Provider) BuildWhileObserved(HostApplicationBuilder builder)
     {
-        public (HostBuildObserver? Observer, Action? Run) OnUnsubscribe { get; set; }
-
-        public override IDisposable Subscribe(IObserver<KeyValuePair<string, object?>> observer, Predicate<string>? isEnabled) =>
-            new Subscription(ReferenceEquals(observer, OnUnsubscribe.Observer) ? OnUnsubscribe.Run : null);
+        MemoryConfigurationProvider provider = new(new());
+        using HostBuildObserver observer = new(provider, _ => { }, _ => { }, _ => { });
+        return (builder.Build(), new WeakReference(provider));
     }
 
-    private sealed class Subscription(Action? end) : IDisposable
+    private static bool IsAliveAfterCollection(WeakReference reference)
     {
-        public void Dispose() => end?.Invoke();
+        GC.Collect();
+        return reference.IsAlive;
     }
 }

@@ -15,13 +15,10 @@ internal sealed class HostBuildObserver : IObserver<DiagnosticListener>, IObserv
     private const string HostBuilding = "HostBuilding";
     private const string HostBuilt = "HostBuilt";
 
-    private readonly Lock _gate = new();
-    private readonly IConfigurationProvider _provider;
-    private readonly Action<IServiceCollection> _building;
-    private readonly Action<IHost> _found;
-    private readonly Action<Exception> _failed;
-    private readonly List<IDisposable> _subscriptions = [];
-    private bool _isDisposed;
+    private readonly IDisposable _subscription;
+
+    // Every host that is built meanwhile keeps this observer, so Dispose drops the references to the provider.
+    private volatile Target? _target;
 
     /// <summary>Subscribes to the hosting events.</summary>
     /// <param name="building">
@@ -32,37 +29,23 @@ internal sealed class HostBuildObserver : IObserver<DiagnosticListener>, IObserv
     /// <param name="failed">Called if one of the other callbacks throws.</param>
     public HostBuildObserver(IConfigurationProvider provider, Action<IServiceCollection> building, Action<IHost> found, Action<Exception> failed)
     {
-        _provider = provider;
-        _building = building;
-        _found = found;
-        _failed = failed;
-        Keep(DiagnosticListener.AllListeners.Subscribe(this));
+        _target = new Target(provider, building, found, failed);
+        _subscription = DiagnosticListener.AllListeners.Subscribe(this);
     }
 
     public void OnNext(DiagnosticListener value)
     {
+        // The builder disposes of its listener after the build, which ends this subscription.
         if (value.Name == ListenerName)
-            Keep(value.Subscribe(this, name => name is HostBuilt or HostBuilding));
+            _ = value.Subscribe(this, name => name is HostBuilt or HostBuilding);
     }
 
     public void OnNext(KeyValuePair<string, object?> value)
     {
         if (value is (HostBuilding, IHostBuilder builder))
-        {
-            builder.ConfigureServices((context, services) => Guard(() =>
-            {
-                if (Uses(context.Configuration))
-                    _building(services);
-            }));
-        }
+            builder.ConfigureServices((context, services) => IfUsedBy(() => context.Configuration, target => target.Building(services)));
         else if (value is (HostBuilt, IHost host))
-        {
-            Guard(() =>
-            {
-                if (Uses(host.Services.GetService(typeof(IConfiguration)) as IConfiguration))
-                    _found(host);
-            });
-        }
+            IfUsedBy(() => host.Services.GetService<IConfiguration>(), target => target.Found(host));
     }
 
     public void OnCompleted()
@@ -75,46 +58,30 @@ internal sealed class HostBuildObserver : IObserver<DiagnosticListener>, IObserv
 
     public void Dispose()
     {
-        IDisposable[] subscriptions;
-        lock (_gate)
-        {
-            _isDisposed = true;
-            subscriptions = [.. _subscriptions];
-            _subscriptions.Clear();
-        }
-        // Unsubscribe outside the lock to avoid a deadlock. Unsubscribing takes the process-wide lock that
-        // DiagnosticListener holds while it calls OnNext.
-        foreach (IDisposable subscription in subscriptions)
-            subscription.Dispose();
+        _target = null;
+        _subscription.Dispose();
     }
 
-    private void Guard(Action look)
+    // Also search chained configurations, because the host's configuration may wrap the one that has this provider.
+    private static bool Uses(IConfiguration? configuration, IConfigurationProvider wanted) => configuration is IConfigurationRoot root
+        && root.Providers.Any(provider => provider == wanted || (provider is ChainedConfigurationProvider chained && Uses(chained.Configuration, wanted)));
+
+    private void IfUsedBy(Func<IConfiguration?> configuration, Action<Target> notify)
     {
+        if (_target is not { } target)
+            return;
+
         try
         {
-            look();
+            if (Uses(configuration(), target.Provider))
+                notify(target);
         }
         // Catch every exception, because it would otherwise fail the application's Build().
         catch (Exception e)
         {
-            _failed(e);
+            target.Failed(e);
         }
     }
 
-    private void Keep(IDisposable subscription)
-    {
-        lock (_gate)
-        {
-            if (!_isDisposed)
-            {
-                _subscriptions.Add(subscription);
-                return;
-            }
-        }
-        subscription.Dispose();
-    }
-
-    // Also search chained configurations, because the host's configuration may wrap the one that has this provider.
-    private bool Uses(IConfiguration? configuration) => configuration is IConfigurationRoot root && root.Providers.Any(provider =>
-        provider == _provider || (provider is ChainedConfigurationProvider chained && Uses(chained.Configuration)));
+    private sealed record Target(IConfigurationProvider Provider, Action<IServiceCollection> Building, Action<IHost> Found, Action<Exception> Failed);
 }
