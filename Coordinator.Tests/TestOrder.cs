@@ -7,9 +7,8 @@ namespace Coordinator.Tests;
 /// <summary>Orders test collections so that all processors stay busy until the end of the run.</summary>
 /// <remarks>
 /// Collections with many classes start first, because their tests run sequentially and would otherwise still be running
-/// after all other tests have finished. The upgrade tests follow, because each class takes minutes. The classes of each
-/// other folder are spread evenly across the run, so that tests that mostly wait run alongside CPU-bound tests. Folders
-/// with only short tests run last.
+/// after all other tests have finished. The classes of each folder are then spread evenly across the run, so that tests
+/// that mostly wait run alongside CPU-bound tests. Folders with only short tests run last.
 /// </remarks>
 public sealed class TestOrder : ITestCollectionOrderer
 {
@@ -23,13 +22,7 @@ public sealed class TestOrder : ITestCollectionOrderer
         .OrderBy(one => one.Start)
         .Select(one => one.collection);
 
-    private static int StartOf(string? folder) => folder switch
-    {
-        null => 0,
-        "Upgrade" => 1,
-        _ when ShortFolders.Contains(folder) => 3,
-        _ => 2,
-    };
+    private static int StartOf(string? folder) => folder is null ? 0 : ShortFolders.Contains(folder) ? 2 : 1;
 
     /// <summary>
     /// Returns the collection's test folder, or null for a collection of many classes. A single-class collection is

@@ -59,6 +59,7 @@ public sealed class BackupTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task All_groups_can_be_saved_restored_and_rebuilt_together()
     {
         using TestSiloFolder before = new();

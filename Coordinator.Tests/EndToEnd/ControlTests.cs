@@ -62,6 +62,7 @@ public sealed class ControlTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Commands_under_one_lock_never_overlap_even_if_their_holders_are_killed()
     {
         await using SiloProcess silo = SiloProcess.Start(_home);

@@ -44,6 +44,7 @@ public sealed partial class DisasterProcedureTests(PostgresServer postgres) : IC
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Rolled_back_databases_become_a_new_cluster_even_if_a_server_without_the_files_starts_first()
     {
         SiloProcess old = await StartAsync(0);

@@ -77,6 +77,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Killed_servers_do_not_delay_the_next_start()
     {
         TestSiloFolder home = NewHome(), second = NewHome(), third = NewHome();

@@ -52,6 +52,7 @@ public sealed class RejectedStartTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task An_unreachable_database_fails_the_start_without_falling_back_to_a_private_PostgreSQL()
     {
         using TestSiloFolder home = new();

@@ -17,6 +17,7 @@ public sealed class RestartedServerSnapshotTests(RunningCluster cluster, Postgre
     private static readonly HttpClient Http = new();
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task A_cluster_server_saves_only_committed_and_intact_data()
     {
         int survivor = await cluster.LeaderAsync();

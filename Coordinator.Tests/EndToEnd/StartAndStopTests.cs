@@ -52,6 +52,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task The_server_tolerates_a_killed_or_unresponsive_PostgreSQL()
     {
         using TestSiloFolder home = new();

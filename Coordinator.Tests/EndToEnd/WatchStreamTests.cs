@@ -94,6 +94,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task An_election_observer_can_resume_after_the_server_is_killed()
     {
         string last;
@@ -120,6 +121,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task A_WebSocket_watch_delivers_every_change_exactly_once_even_if_the_server_is_killed()
     {
         long next;

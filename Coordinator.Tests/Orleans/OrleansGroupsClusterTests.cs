@@ -23,6 +23,7 @@ public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITes
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Extended")]
     public async Task Idle_groups_elect_new_leaders_after_the_leader_silo_is_killed_or_paused(bool standsStill)
     {
         string[] keys = [.. Enumerable.Range(0, cluster.Groups).Select(group =>

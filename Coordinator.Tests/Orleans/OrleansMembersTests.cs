@@ -35,6 +35,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     [Trait("Category", "Long")]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Category", "Extended")]
     public async Task A_peer_whose_database_was_emptied_is_replaced_on_request_or_automatically(bool isRequested)
     {
         _options = (await ApartAsync(Places)) with { ReplaceLostPeersAfter = isRequested ? null : TimeSpan.FromSeconds(1) };

@@ -101,6 +101,7 @@ public sealed partial class SecretLeakTests(PostgresServer server, ChromiumFixtu
 
     [Fact]
     [LinuxOnly]
+    [Trait("Category", "Extended")]
     public async Task On_a_terminal_only_get_and_export_print_the_secret()
     {
         await using MarkedSecretApplication app = new(ConnectionString, Folder);

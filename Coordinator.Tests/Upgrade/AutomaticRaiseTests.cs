@@ -37,6 +37,7 @@ public sealed class AutomaticRaiseTests(ITestOutputHelper output)
     });
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Raise_waits_for_a_missing_server()
     {
         await using FixtureCluster cluster = new("cluster-host-03", output);
@@ -66,6 +67,7 @@ public sealed class AutomaticRaiseTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Raise_moves_the_membership_out_of_the_fourth_database()
     {
         await using FixtureCluster cluster = new("peer-databases-11", output);
@@ -82,6 +84,7 @@ public sealed class AutomaticRaiseTests(ITestOutputHelper output)
     }
 
     [UpgradeFact]
+    [Trait("Category", "Extended")]
     public async Task Rolling_upgrade_of_an_unconfirmed_cluster_raises_its_level_under_load()
     {
         string previous = await EarlierVersionBuild.PreviousRelease.FolderAsync();

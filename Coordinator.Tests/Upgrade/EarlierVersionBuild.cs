@@ -179,6 +179,8 @@ internal sealed class EarlierVersionBuild
             if (name.StartsWith("MSBuild", StringComparison.OrdinalIgnoreCase))
                 info.Environment.Remove(name);
         }
+        // The compiler does not live long enough to gain from profile-guided compilation.
+        info.Environment["DOTNET_TieredPGO"] = "0";
         using Process process = Process.Start(info)!;
         Task<string> errors = process.StandardError.ReadToEndAsync();
         string output = await process.StandardOutput.ReadToEndAsync().WaitAsync(WaitTimeout).ConfigureAwait(false);

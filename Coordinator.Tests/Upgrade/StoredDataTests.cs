@@ -15,6 +15,10 @@ public abstract class StoredDataTests(ITestOutputHelper output)
 
     private static bool IsNewCluster(string fixture) => !fixture.Contains("-on-", StringComparison.Ordinal);
 
+    /// <summary>Returns whether a release before the previous one has upgraded the cluster.</summary>
+    private static bool IsOldUpgrade(string fixture) =>
+        !IsNewCluster(fixture) && !fixture.Contains($"-{FeatureLevels.KnownBefore}-on-", StringComparison.Ordinal);
+
     private static bool IsServer(string fixture) => fixture.StartsWith("server-", StringComparison.Ordinal);
 
     private static bool IsApplication(string fixture) => fixture.StartsWith("application-", StringComparison.Ordinal);
@@ -55,20 +59,34 @@ public abstract class StoredDataTests(ITestOutputHelper output)
 
     public sealed class Servers(ITestOutputHelper output) : StoredDataTests(output)
     {
-        public static TheoryData<string> All => Fixtures(IsServer);
+        public static TheoryData<string> Common => Fixtures(fixture => IsServer(fixture) && !IsOldUpgrade(fixture));
+
+        public static TheoryData<string> OldUpgrades => Fixtures(fixture => IsServer(fixture) && IsOldUpgrade(fixture));
 
         [Theory]
-        [MemberData(nameof(All))]
+        [MemberData(nameof(Common))]
         public Task Data_opens_and_stays_usable(string fixture) => OpenUseAndRestoreAsync(fixture);
+
+        [Theory]
+        [MemberData(nameof(OldUpgrades))]
+        [Trait("Category", "Extended")]
+        public Task Data_that_an_old_release_upgraded_opens_and_stays_usable(string fixture) => OpenUseAndRestoreAsync(fixture);
     }
 
     public sealed class Applications(ITestOutputHelper output) : StoredDataTests(output)
     {
-        public static TheoryData<string> All => Fixtures(IsApplication);
+        public static TheoryData<string> Common => Fixtures(fixture => IsApplication(fixture) && !IsOldUpgrade(fixture));
+
+        public static TheoryData<string> OldUpgrades => Fixtures(fixture => IsApplication(fixture) && IsOldUpgrade(fixture));
 
         [Theory]
-        [MemberData(nameof(All))]
+        [MemberData(nameof(Common))]
         public Task Data_opens_and_stays_usable(string fixture) => OpenUseAndRestoreAsync(fixture);
+
+        [Theory]
+        [MemberData(nameof(OldUpgrades))]
+        [Trait("Category", "Extended")]
+        public Task Data_that_an_old_release_upgraded_opens_and_stays_usable(string fixture) => OpenUseAndRestoreAsync(fixture);
     }
 
     public sealed class Clusters(ITestOutputHelper output) : StoredDataTests(output)
@@ -88,7 +106,12 @@ public abstract class StoredDataTests(ITestOutputHelper output)
 
         [Theory]
         [MemberData(nameof(OnePerRelease))]
+        [Trait("Category", "Long")]
+        [Trait("Category", "Extended")]
         public Task Server_starts_on_the_data_directory_of_a_release(string fixture) => StartAsync(fixture);
+
+        [Fact]
+        public Task Server_starts_on_the_data_directory_of_the_previous_release() => StartAsync($"server-{FeatureLevels.KnownBefore}");
 
         [Fact]
         public Task Embedded_host_starts_on_the_data_directory_of_the_first_release() => StartAsync("server-03", usesEmbeddedHost: true);

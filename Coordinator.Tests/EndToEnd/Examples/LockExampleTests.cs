@@ -19,9 +19,11 @@ public sealed class LockExampleTests(RunningSilo silo) : IClassFixture<RunningSi
     private const string Unconfirmed = "the server did not confirm it in time";
 
     [InterpreterFact(LockExample.Python)]
+    [Trait("Category", "Extended")]
     public Task The_Python_example_works_only_while_it_holds_the_lock() => VerifyAsync(LockExample.Python);
 
     [InterpreterFact(LockExample.Node)]
+    [Trait("Category", "Extended")]
     public Task The_Node_example_works_only_while_it_holds_the_lock() => VerifyAsync(LockExample.Node);
 
     [InterpreterFact(LockExample.Python)]
