@@ -191,6 +191,28 @@ public sealed class InApplicationJoinTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
+    public async Task The_start_waits_for_the_silo_if_the_application_has_a_large_heap()
+    {
+        await StartPrimaryAsync(Builder());
+        using SiloGate gate = new();
+        HostApplicationBuilder builder = Empty();
+        builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", ConnectionString)]);
+        builder.AddCoordinator("shop", options => options.DataFolder = Folder);
+        builder.Services.AddSingleton<ILoggerFactory>(gate);
+        byte[] cache = GC.AllocateUninitializedArray<byte>(300 << 20);
+        IHost joining = Add(builder);
+
+        Task starting = joining.StartAsync();
+        await gate.Reached.WaitAsync(WaitTimeout);
+        GC.KeepAlive(cache);
+
+        Assert.False(joining.Services.GetRequiredService<InstanceLifecycleDriver>().Status.IsJoining);
+        Assert.False(starting.IsCompleted);
+        gate.Open();
+        await starting;
+    }
+
+    [Fact]
     public async Task A_joining_instance_follows_its_settings_before_and_after_its_silo_starts()
     {
         IHost old = await StartPrimaryAsync(Builder());

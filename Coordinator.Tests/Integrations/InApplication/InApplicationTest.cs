@@ -146,7 +146,12 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
     }
 
     /// <summary>Hosts Coordinator on the connection string "shop". A derived class can use another host.</summary>
-    protected virtual void Register(IHostApplicationBuilder builder, string folder) => builder.AddCoordinator("shop", options => options.DataFolder = folder);
+    protected virtual void Register(IHostApplicationBuilder builder, string folder) => builder.AddCoordinator("shop", options =>
+    {
+        options.DataFolder = folder;
+        // The heap of this process depends on the other tests.
+        options.MaxJoiningHeapBytes = long.MaxValue;
+    });
 
     /// <summary>Creates the builder of an application that has not configured its database yet.</summary>
     protected static HostApplicationBuilder Empty()

@@ -136,6 +136,9 @@ public sealed class InstanceOptions
     /// <inheritdoc cref="Server.Hosts.ServerOptions.SupportedLevel"/>
     internal int SupportedLevel { get; set; } = Replica.State.FeatureLevels.Known;
 
+    /// <summary>The largest heap with which an instance takes locks before its silo has started.</summary>
+    internal long MaxJoiningHeapBytes { get; set; } = 256 << 20;
+
     /// <inheritdoc cref="Server.Hosts.ServerOptions.MaxConfigurationMiB"/>
     internal int MaxConfigurationMiB { get; set; }
 

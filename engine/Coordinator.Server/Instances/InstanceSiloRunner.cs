@@ -43,6 +43,12 @@ internal sealed class InstanceSiloRunner(
     private bool CanServeWhileJoining => ServesWhileJoining && Guard.IsUndisputedCluster && !options.TrustStorage
         && lifecycle.Status is { HasSettled: false, IsJoining: false, Problem: null };
 
+    /// <summary>
+    /// Orleans forces blocking collections when it builds a silo. With a large heap, that pause outlasts a session, so
+    /// it must precede the first lock.
+    /// </summary>
+    private bool HasSmallHeap => GC.GetTotalMemory(forceFullCollection: false) <= options.MaxJoiningHeapBytes;
+
     private ServerOptions Server => field ??= CreateServerOptions(InstanceFolderResolver.Choose(options, database.ConnectionString, _log));
 
     private ConnectionModeResolver Mode => field ??= new ConnectionModeResolver(options, _log);
@@ -151,7 +157,7 @@ internal sealed class InstanceSiloRunner(
         DirectInstanceHost direct = new(options, database, _tables, lifecycle, _log, ending)
         {
             ClientName = availability.ReadClientName(),
-            PrimaryReached = CanServeWhileJoining ? ServeWhileJoining : null,
+            PrimaryReached = CanServeWhileJoining && HasSmallHeap ? ServeWhileJoining : null,
             SiloStarting = startRecord,
         };
         try
