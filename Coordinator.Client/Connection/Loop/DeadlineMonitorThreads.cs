@@ -28,8 +28,8 @@ internal sealed class DeadlineMonitorThreads(Action<Thread> start)
     // The number of threads that are not running callbacks.
     private int _idle;
 
-    // Whether a thread is waiting for the next deadline, and the time at which that thread wakes. These fields prevent
-    // unnecessary wake-ups, because every wake-up scans all loss monitors.
+    // Whether a thread is waiting for the next deadline, and the time at which that thread scans all monitors. A scan
+    // after each cancellation would take quadratic time when thousands of sessions or leases end together.
     private bool _isWatched;
     private long _nextCheckAt;
 
@@ -46,8 +46,13 @@ internal sealed class DeadlineMonitorThreads(Action<Thread> start)
             _watched.Add(monitor);
             while (_idle < IdleThreads && TryStart())
                 continue;
-            if (After(monitor.CheckDueIn()) < _nextCheckAt)
+
+            long checkAt = After(monitor.CheckDueIn());
+            if (checkAt < _nextCheckAt)
+            {
+                _nextCheckAt = checkAt;
                 Monitor.PulseAll(_gate);
+            }
         }
     }
 
@@ -141,12 +146,15 @@ internal sealed class DeadlineMonitorThreads(Action<Thread> start)
                     Monitor.Wait(_gate);
                     continue;
                 }
-                TimeSpan wait = FindDue(due);
-                if (due.Count > 0)
-                    return true;
-                _nextCheckAt = wait == Timeout.InfiniteTimeSpan ? long.MaxValue : After(wait);
+                if (Stopwatch.GetTimestamp() >= _nextCheckAt)
+                {
+                    long next = FindDue(due);
+                    if (due.Count > 0)
+                        return true;
+                    _nextCheckAt = next;
+                }
                 _isWatched = true;
-                Monitor.Wait(_gate, wait);
+                Monitor.Wait(_gate, MillisecondsUntil(_nextCheckAt));
                 _isWatched = false;
             }
             _idle--;
@@ -173,23 +181,30 @@ internal sealed class DeadlineMonitorThreads(Action<Thread> start)
     }
 
     /// <summary>Adds each monitor whose deadline must be checked now to <paramref name="due"/>.</summary>
-    /// <returns>The time until the next of the other monitors must be checked.</returns>
-    private TimeSpan FindDue(List<LostTokenMonitor> due)
+    /// <returns>The timestamp at which the next of the other monitors must be checked.</returns>
+    private long FindDue(List<LostTokenMonitor> due)
     {
-        TimeSpan wait = Timeout.InfiniteTimeSpan;
+        long startedAt = Stopwatch.GetTimestamp(), next = long.MaxValue;
         foreach (LostTokenMonitor monitor in _watched)
         {
             TimeSpan dueIn = monitor.CheckDueIn();
             if (dueIn <= TimeSpan.Zero)
                 due.Add(monitor);
-            else if (wait == Timeout.InfiniteTimeSpan || dueIn < wait)
-                wait = dueIn;
+            else
+                next = Math.Min(next, startedAt + TicksOf(dueIn));
         }
-        // Round up to whole milliseconds so that the thread does not wake before the deadline.
-        return wait == Timeout.InfiniteTimeSpan ? wait : TimeSpan.FromMilliseconds(Math.Ceiling(wait.TotalMilliseconds));
+
+        return next;
     }
 
-    private static long After(TimeSpan time) => Stopwatch.GetTimestamp() + (long)(time.TotalSeconds * Stopwatch.Frequency);
+    /// <summary>Rounds up, so that the thread does not wake before the deadline.</summary>
+    private static int MillisecondsUntil(long timestamp) => timestamp == long.MaxValue
+        ? Timeout.Infinite
+        : (int)Math.Max(0, Math.Ceiling(Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), timestamp).TotalMilliseconds));
+
+    private static long TicksOf(TimeSpan time) => (long)(time.TotalSeconds * Stopwatch.Frequency);
+
+    private static long After(TimeSpan time) => Stopwatch.GetTimestamp() + TicksOf(time);
 
     private void RunCallbacks(CancellationTokenSource source)
     {
