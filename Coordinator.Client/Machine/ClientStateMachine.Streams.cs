@@ -40,15 +40,11 @@ internal sealed partial class ClientStateMachine
         stream.Failures = 0;
         stream.HasBegun = true;
         _cluster.Observe(page.Position);
-        foreach (StreamItem item in stream.Take(page))
-        {
-            if (stream is SessionGrantsWatchOperation { Session: { } session } && item is StreamItem.Session reported)
-                _grants.OnNotices(session, page.Position, reported.Notices);
-            else
-                _streams.Deliver(stream, item);
-        }
-
-        _streams.PauseIfBehind(stream);
+        IReadOnlyList<StreamItem> items = stream.Take(page);
+        if (stream is SessionGrantsWatchOperation { Session: { } session } && items is [StreamItem.Session reported])
+            _grants.OnNotices(session, page.Position, reported.Notices);
+        else
+            _streams.Deliver(stream, items);
     }
 
     private void OnStreamEnded(StreamOperation stream, WatchPage page)

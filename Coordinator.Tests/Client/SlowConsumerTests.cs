@@ -50,6 +50,40 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
+    public void Many_slow_consumers_share_one_limit_and_miss_no_revision()
+    {
+        const int Revisions = 100;
+        ClientStateMachineHost host = new WatchStreamHost(from: 1).Host;
+        ConfigEvent[] log = [.. Enumerable.Range(1, Revisions).Select(revision => WatchStreamHost.Put(revision, bytes: 10_000))];
+        Dictionary<object, ConfigWatchOperation> watches = Enumerable.Range(0, 200)
+            .Select(_ => new ConfigWatchOperation(new WatchConfig { Key = "app/a", FromRevision = 1 })).ToDictionary(watch => host.Submit(watch));
+
+        while (host.Sent.Count > 0)
+        {
+            RespondToWatches();
+            Assert.InRange(watches.Values.Sum(watch => watch.WaitingBytes), 0, 16 << 20);
+            foreach (ConfigWatchOperation watch in watches.Values)
+                host.Machine.Taken(watch, watch.WaitingItems, watch.WaitingBytes, host.Now);
+            host.Pass(TimeSpan.Zero);
+        }
+
+        var received = host.Arrived.ToLookup(arrived => arrived.Caller, arrived => (int)((StreamItem.Revision)arrived.Item).Number);
+        Assert.All(watches.Keys, caller => Assert.Equal(Enumerable.Range(1, Revisions), received[caller]));
+
+        void RespondToWatches()
+        {
+            while (host.Sent.Count > 0)
+            {
+                if (host.Take() is not { Watch.Config.FromRevision: var from } request)
+                    continue;
+
+                WatchPage rest = WatchStreamHost.Page(Revisions + 1, log[((int)from - 1)..]);
+                host.Receive(host.Link, new() { CorrelationId = request.CorrelationId, WatchPage = rest });
+            }
+        }
+    }
+
+    [Fact]
     public void A_suspended_watch_is_not_resent_on_a_new_connection()
     {
         WatchStreamHost watch = PutOff();

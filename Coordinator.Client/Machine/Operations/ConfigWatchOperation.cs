@@ -54,6 +54,16 @@ internal sealed class ConfigWatchOperation(WatchConfig watch, bool reportProgres
         return items;
     }
 
+    public override bool TryRewindTo(StreamItem item)
+    {
+        // A progress item can name a revision that has already been delivered.
+        if (item is not StreamItem.Revision { Events.Count: > 0 } revision)
+            return false;
+
+        _next = revision.Number;
+        return true;
+    }
+
     private void Finish(List<StreamItem> items)
     {
         long revision = HalfRevision;

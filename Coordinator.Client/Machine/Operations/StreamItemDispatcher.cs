@@ -13,20 +13,31 @@ internal sealed class StreamItemDispatcher(ClientStateMachineOptions options, Pe
 
     public IReadOnlyList<StreamOperation> Paused => _paused;
 
-    public void Deliver(StreamOperation stream, StreamItem item)
-    {
-        stream.WaitingItems++;
-        stream.WaitingBytes += item.Bytes;
-        effects.Add(new ClientEffect.Arrived(stream.Caller!, item));
-    }
+    /// <summary>The size of the unread items that the streams of a connection share.</summary>
+    private long SharedBytes => 2 * options.MaxStreamBytes;
 
-    public void PauseIfBehind(StreamOperation stream)
+    /// <summary>Delivers the items of one batch, and suspends the stream if its consumer is behind.</summary>
+    public void Deliver(StreamOperation stream, IReadOnlyList<StreamItem> items)
     {
-        if (stream.WaitingItems <= options.MaxStreamItems && stream.WaitingBytes <= options.MaxStreamBytes)
-            return;
-        open.Withdraw(stream);
-        stream.IsPaused = true;
-        _paused.Add(stream);
+        long? share = null;
+        foreach (StreamItem item in items)
+        {
+            // Every stream can buffer one item of any size, and the smallest possible share.
+            long bytes = stream.WaitingBytes + item.Bytes;
+            bool needsRoom = stream.WaitingItems > 0 && bytes > SharedBytes / Limits.WatchesPerConnectionMax;
+            if (needsRoom && bytes > (share ??= ShareOf(stream)) && stream.TryRewindTo(item))
+            {
+                Pause(stream, resumeBytes: 0);
+                return;
+            }
+
+            stream.WaitingItems++;
+            stream.WaitingBytes = bytes;
+            effects.Add(new ClientEffect.Arrived(stream.Caller!, item));
+        }
+
+        if (stream.WaitingItems > options.MaxStreamItems || stream.WaitingBytes > options.MaxStreamBytes)
+            Pause(stream, resumeBytes: options.MaxStreamBytes / 4);
     }
 
     /// <summary>Records that the consumer has finished processing delivered items.</summary>
@@ -36,8 +47,7 @@ internal sealed class StreamItemDispatcher(ClientStateMachineOptions options, Pe
         stream.WaitingBytes -= bytes;
         // Resume the watch only when the buffer is well below its limit, because each resume makes the server search
         // its history.
-        if (stream.IsPaused && stream.WaitingItems <= options.MaxStreamItems / 4
-            && stream.WaitingBytes <= options.MaxStreamBytes / 4)
+        if (stream.IsPaused && stream.WaitingItems <= options.MaxStreamItems / 4 && stream.WaitingBytes <= stream.ResumeBytes)
         {
             Unpause(stream);
             open.Add(stream);
@@ -89,6 +99,26 @@ internal sealed class StreamItemDispatcher(ClientStateMachineOptions options, Pe
             callers.Complete(paused, new CallResult.Stopped());
             Unpause(paused);
         }
+    }
+
+    /// <summary>Returns the room that the other streams leave, but at least an equal share.</summary>
+    private long ShareOf(StreamOperation stream)
+    {
+        (int count, long bytes) = (1, 0);
+        foreach (StreamOperation other in open.All.OfType<StreamOperation>().Concat(_paused))
+        {
+            if (other != stream)
+                (count, bytes) = (count + 1, bytes + other.WaitingBytes);
+        }
+
+        return Math.Max(SharedBytes - bytes, SharedBytes / count);
+    }
+
+    private void Pause(StreamOperation stream, long resumeBytes)
+    {
+        open.Withdraw(stream);
+        (stream.IsPaused, stream.ResumeBytes) = (true, resumeBytes);
+        _paused.Add(stream);
     }
 
     private void Unpause(StreamOperation stream)

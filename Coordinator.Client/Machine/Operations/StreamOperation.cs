@@ -28,6 +28,9 @@ internal abstract class StreamOperation : ClientOperation
     /// <summary>Whether the stream is suspended until the consumer catches up.</summary>
     public bool IsPaused { get; set; }
 
+    /// <summary>The value of <see cref="WaitingBytes"/> at which the suspended stream resumes.</summary>
+    public long ResumeBytes { get; set; }
+
     /// <summary>
     /// Whether the stream resumes from a position, such as a revision. Such a position is meaningless in another
     /// cluster.
@@ -44,6 +47,10 @@ internal abstract class StreamOperation : ClientOperation
     /// Returns the new items from a batch of watch events in order, and advances the stream's position past them.
     /// </summary>
     public abstract IReadOnlyList<StreamItem> Take(WatchPage page);
+
+    /// <summary>Moves the position back to an item of the last batch, so that a resumed stream starts there.</summary>
+    /// <returns>False if the item cannot be requested again.</returns>
+    public virtual bool TryRewindTo(StreamItem item) => false;
 }
 
 /// <summary>Streams the leader of an election whenever the leader changes or publishes a new value.</summary>
