@@ -90,7 +90,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         HttpInterfaceOptions options = new();
         return new HttpRouter(gateway, options,
             new EventStreamServer(gateway, options, TimeProvider.System, NullLogger.Instance, CancellationToken.None),
-            new SnapshotResponseWriter(options, TimeProvider.System, NullLogger.Instance), new AccessRejectionTracker());
+            new SnapshotResponseWriter(options, NullLogger.Instance), new AccessRejectionTracker());
     }
 
     public Task StopAsync() => _app.StopAsync();

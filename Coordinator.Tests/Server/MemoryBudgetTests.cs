@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Net.WebSockets;
 using Coordinator.Api.Access.Memory;
 using Coordinator.Contracts;
@@ -90,6 +91,81 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
         Assert.Equal(2, (await client.ReceiveAsync())!.CorrelationId);
     }
 
+    [Theory]
+    [InlineData("GET", "/v1/config?prefix=a", null)]
+    [InlineData("GET", "/v1/config/a", null)]
+    [InlineData("POST", "/v1/txn", """{"then":[{"get":"a"}]}""")]
+    public async Task A_large_HTTP_response_waits_for_room_and_a_small_one_overtakes_it(string method, string path, string? body)
+    {
+        string value = new('x', 100_000);
+        await _silo.SendAsync("PUT", "/v1/config/a", value);
+        CommandResult read = new() { Outcome = Outcome.Done, Operations = { new ConfigOperationResult { Entry = ScriptedWatches.Put("a", 1, value).Entry } } };
+        _silo.Group.Executing = (_, _) => Task.FromResult(new CommandResponse { Result = read });
+        using ResponseMemoryBudget.Share others = _budget.HttpResponses.Open();
+        Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes - 1));
+
+        Task<HttpReply> large = _silo.SendAsync(method, path, body);
+        await UntilAsync(() => large.IsCompleted || HasWaitingResponse());
+
+        Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/v1/config?prefix=b")).Status);
+        Assert.False(large.IsCompleted);
+        others.Dispose();
+        Assert.Contains(value, (await large).Text, StringComparison.Ordinal);
+        await UntilAsync(() => others.TryReserve((int)_budget.Heap.ResponseBytes));
+    }
+
+    [Fact]
+    public async Task A_listing_without_pages_waits_for_all_other_large_responses_if_it_exceeds_one_page()
+    {
+        using ResponseMemoryBudget.Share other = _budget.HttpResponses.Open();
+        Assert.True(other.TryReserve(1));
+        Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/v1/releases")).Status);
+        _silo.Group.Querying = _ => Task.FromResult(new QueryResponse { More = true });
+
+        Task<HttpReply> large = _silo.SendAsync("GET", "/v1/releases");
+        await UntilAsync(() => large.IsCompleted || HasWaitingResponse());
+
+        Assert.False(large.IsCompleted);
+        other.Dispose();
+        Assert.Equal(HttpStatusCode.OK, (await large).Status);
+    }
+
+    [Fact]
+    public async Task A_large_event_waits_for_room()
+    {
+        string value = new('x', 100_000);
+        ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
+        using ResponseMemoryBudget.Share others = _budget.HttpResponses.Open();
+        Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes - 1));
+        using EventReader reader = await EventReader.OpenAsync(_silo.Client, "/v1/config?watch=true");
+        Assert.Equal("6", (await reader.NextAsync())!.Id);
+
+        watches.Write(ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7, value)));
+        await UntilAsync(HasWaitingResponse);
+        others.Dispose();
+
+        Assert.Contains(value, (await reader.NextAsync())!.Data, StringComparison.Ordinal);
+        await UntilAsync(() => others.TryReserve((int)_budget.Heap.ResponseBytes));
+    }
+
+    [Fact]
+    public async Task An_HTTP_client_that_stops_reading_does_not_block_other_large_responses()
+    {
+        MemoryBudget budget = new(64 << 20);
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(
+            options => (options.Memory, options.StreamWriteTimeout) = (budget, TimeSpan.FromSeconds(1)));
+        // JSON escapes each of these characters with six bytes, so the response exceeds the buffers of the sockets.
+        await silo.SendAsync("PUT", "/v1/config/a", new string('\u0001', Limits.ValueBytesMax));
+        using TcpClient stalled = new() { ReceiveBufferSize = 4096 };
+        await stalled.ConnectAsync(IPAddress.Loopback, silo.Address.Port);
+        await stalled.GetStream().WriteAsync("GET /v1/config HTTP/1.1\r\nHost: localhost\r\n\r\n"u8.ToArray());
+        await stalled.GetStream().ReadExactlyAsync(new byte[1]);
+
+        HttpReply next = await silo.SendAsync("GET", "/v1/config/a").WaitAsync(HttpTestSilo.WaitTimeout);
+
+        Assert.Equal(Limits.ValueBytesMax, next.Body.Length);
+    }
+
     [Fact]
     public async Task A_connection_ends_while_its_response_waits_for_room()
     {
@@ -146,6 +222,12 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
 
     private static ClientFrame Put(long id, int bytes) =>
         new() { CorrelationId = id, Command = new() { PutConfig = new() { Key = "a", Value = ByteString.CopyFrom(new byte[bytes]) } } };
+
+    private bool HasWaitingResponse()
+    {
+        using ResponseMemoryBudget.Share probe = _budget.HttpResponses.Open();
+        return !probe.TryReserve(1);
+    }
 
     private void Fill(MemoryPriority priority) => Assert.True(_budget.TryCharge(_budget.Heap.CeilingOf(priority) - _budget.UsedBytes, priority, out _));
 }

@@ -1,4 +1,4 @@
-using Coordinator.Api.Wire;
+using Coordinator.Peers.Memory;
 
 namespace Coordinator.Tests.Server.Wire;
 

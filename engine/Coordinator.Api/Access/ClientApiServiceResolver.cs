@@ -8,8 +8,9 @@ namespace Coordinator.Api.Access;
 /// <summary>Resolves the services that the client interfaces need from the hosting application.</summary>
 internal static class ClientApiServiceResolver
 {
-    public static HttpInterfaceOptions OptionsOf(IApplicationBuilder app) =>
-        app.ApplicationServices.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
+    public static HttpInterfaceOptions OptionsOf(IApplicationBuilder app) => OptionsOf(app.ApplicationServices);
+
+    public static HttpInterfaceOptions OptionsOf(HttpContext context) => OptionsOf(context.RequestServices);
 
     public static TimeProvider TimeOf(IApplicationBuilder app) => TimeOf(app.ApplicationServices);
 
@@ -35,6 +36,8 @@ internal static class ClientApiServiceResolver
 
     /// <summary>Returns the caller of a request, as authenticated by the silo or the hosting application.</summary>
     public static Caller CallerOf(HttpContext context) => context.Features.Get<Caller>() ?? Caller.Of(context);
+
+    private static HttpInterfaceOptions OptionsOf(IServiceProvider services) => services.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
 
     private static TimeProvider TimeOf(IServiceProvider services) => services.GetService<TimeProvider>() ?? TimeProvider.System;
 }

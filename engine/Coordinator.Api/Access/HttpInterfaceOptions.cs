@@ -168,7 +168,8 @@ public sealed class HttpInterfaceOptions
     public TimeSpan StreamSilenceMax { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Gets or sets how long the client of an event stream can stop reading before the server closes the stream.
+    /// Gets or sets how long the client of an event stream or a large response can stop reading before the server
+    /// closes the connection.
     /// </summary>
     /// <value>The default is 10 seconds.</value>
     public TimeSpan StreamWriteTimeout { get; set; } = TimeSpan.FromSeconds(10);

@@ -165,7 +165,7 @@ internal static class CoordinatorHttp
         AccessRejectionTracker rejections = ClientApiServiceResolver.RejectionsOf(app);
         ValidatingGateway validatingGateway = ClientApiServiceResolver.GatewayOf(app, gateways);
         EventStreamServer streams = new(validatingGateway, options, ClientApiServiceResolver.TimeOf(app), logger, ClientApiServiceResolver.StoppingOf(app));
-        SnapshotResponseWriter snapshots = new(options, ClientApiServiceResolver.TimeOf(app), logger);
+        SnapshotResponseWriter snapshots = new(options, logger);
         HttpRouter router = new(validatingGateway, options, streams, snapshots, rejections);
         StaticPages pages = StaticPages.Of(app);
         // ASP.NET Core routing is not used, because the router parses the raw request target.

@@ -16,6 +16,9 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
     /// <summary>Whether the first request is charged to the caller's rate limit. The later ones never are.</summary>
     public bool IsCounted { get; init; } = true;
 
+    /// <summary>Reads the pages of listings instead of the gateway. It receives whether a read is charged.</summary>
+    public Func<Query, bool, Task<QueryResponse>>? PageReader { get; init; }
+
     /// <summary>The server's warnings about the commands of <see cref="WriteAsync"/>.</summary>
     public IEnumerable<string> Warnings => _warnings.Where(warning => warning.Length > 0).Distinct();
 
@@ -47,7 +50,7 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
         do
         {
             Query query = new() { ListConfig = list.Clone(), MarksWithheld = marksWithheld };
-            page = Checked(await gateway.QueryAsync(null, query, caller, cancellationToken, isCounted: TakeCharge()));
+            page = Checked(await ReadPageAsync(query, cancellationToken));
             entries.AddRange(page.Entries.Select(entry => ConfigEntry.Of(entry, page.Position)));
             if (list.Revision == 0)
                 list.Revision = page.Position?.Revision ?? 0;
@@ -98,6 +101,10 @@ internal sealed class GatewayRolloutStore(ValidatingGateway gateway, Caller call
     private async Task<InstanceReports> FindInstancesAsync(int group, FindInstances find, CancellationToken cancellationToken) =>
         CoordinatorConfiguration.ReportsOf(
             await gateway.AdministerAsync(new ClusterRequest { Group = group, FindInstances = find }, caller, cancellationToken, TakeCharge()));
+
+    private Task<QueryResponse> ReadPageAsync(Query query, CancellationToken cancellationToken) => PageReader is { } read
+        ? read(query, TakeCharge())
+        : gateway.QueryAsync(null, query, caller, cancellationToken, isCounted: TakeCharge());
 
     /// <summary>Returns whether to charge the next request. A store serves one action of its caller.</summary>
     private bool TakeCharge() => IsCounted && !Interlocked.Exchange(ref _hasCharged, true);

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Threading.Channels;
 using Coordinator.Contracts;
+using Coordinator.Peers.Memory;
 using Coordinator.Silo.Http;
 using Coordinator.Transport.Channels;
 using Coordinator.Transport.Framing;

@@ -25,6 +25,9 @@ internal sealed class MemoryBudget(long heapBytes)
 
     public HeapShares Heap { get; } = new(heapBytes);
 
+    /// <summary>The memory for large HTTP responses and events while they are formatted and sent.</summary>
+    public ResponseMemoryBudget HttpResponses { get; } = new(new HeapShares(heapBytes).ResponseBytes);
+
     /// <summary>The charges for the state, and for everything else that lasts longer than a request.</summary>
     public long UsedBytes => Volatile.Read(ref _stateBytes) + Volatile.Read(ref _lastingBytes);
 

@@ -18,6 +18,7 @@ internal sealed class ResourceFiller(string address) : IAsyncDisposable
     public const string OwnLocks = "own-locks";
     public const string PastGrants = "past-grants";
 
+    private const string Listings = "listings";
     private const string Mixed = "mixed";
     private const int PerSession = 1000;
     private const int ValueBytes = 1000 * 1024;
@@ -44,10 +45,10 @@ internal sealed class ResourceFiller(string address) : IAsyncDisposable
     private delegate Task<ErrorCode> AddOne(long number);
 
     public static IReadOnlyList<string> Resources { get; } =
-        ["locks", "long-names", "leases", "sessions", "waits", "keys", "values", "watches", Connections, "bodies", OwnLocks, PastGrants, Mixed];
+        ["locks", "long-names", "leases", "sessions", "waits", "keys", "values", "watches", Connections, "bodies", Listings, OwnLocks, PastGrants, Mixed];
 
     public async Task<FillResult[]> FillAsync(string resource) => resource == Mixed
-        ? await Task.WhenAll(Resources.Except([Mixed, OwnLocks, PastGrants]).Select(FillAndPrintAsync))
+        ? await Task.WhenAll(Resources.Except([Mixed, Listings, OwnLocks, PastGrants]).Select(FillAndPrintAsync))
         : [await FillAndPrintAsync(resource)];
 
     public async ValueTask DisposeAsync()
@@ -69,6 +70,8 @@ internal sealed class ResourceFiller(string address) : IAsyncDisposable
             return await FillOwnLocksAsync();
         if (resource == PastGrants)
             return await FillPastGrantsAsync();
+        if (resource == Listings)
+            return await ListAsync();
 
         WireConnection wire = await ConnectAsync();
         (int workers, AddOne add) = resource switch
@@ -138,6 +141,34 @@ internal sealed class ResourceFiller(string address) : IAsyncDisposable
         return new FillResult(PastGrants, Grants, "no rejection");
     }
 
+    /// <summary>Many clients list full pages at once, through each protocol. Every listing must succeed.</summary>
+    private async Task<FillResult> ListAsync()
+    {
+        const int Clients = 2_000;
+        WireConnection writer = await ConnectAsync();
+        AddOne hold = InSessions(writer, number => new AcquireLock { Name = $"listed/{number}", Label = Padding });
+        for (int number = 0; number < Limits.PageItemsMax; number++)
+            await Task.WhenAll(hold(number), ExecuteAsync(writer, new() { PutConfig = new() { Key = $"listed/{number}", Value = RandomBytes(1000) } }));
+
+        List<WireConnection> readers = [];
+        while (readers.Count < Clients)
+            readers.Add(await ConnectAsync());
+
+        await ListAllAsync(reader => SendAsync(HttpMethod.Get, "config?prefix=listed/"));
+        await ListAllAsync(reader => SendAsync(HttpMethod.Get, "locks?prefix=listed/&consistency=serializable"));
+        await ListAllAsync(reader => QueryAsync(reader, new() { ListConfig = new() { Prefix = "listed/" } }));
+        await ListAllAsync(reader => QueryAsync(reader, new() { ListLocks = new() { Prefix = "listed/" }, Serializable = true }));
+        return new FillResult(Listings, 4 * Clients, "no rejection");
+
+        async Task ListAllAsync(Func<WireConnection, Task<ErrorCode>> list)
+        {
+            if ((await Task.WhenAll(readers.Select(list))).FirstOrDefault(code => code != ErrorCode.Ok) is not ErrorCode.Ok and var error)
+                throw new InvalidOperationException($"A listing failed with {error}.");
+        }
+
+        static async Task<ErrorCode> QueryAsync(WireConnection reader, Query query) => (await reader.RequestAsync(new() { Query = query })).Query.Error;
+    }
+
     private static AddOne InSessions(WireConnection wire, Func<long, AcquireLock> acquireOf)
     {
         ConcurrentDictionary<long, Lazy<Task<ServerFrame>>> sessions = [];
@@ -185,14 +216,14 @@ internal sealed class ResourceFiller(string address) : IAsyncDisposable
         SendAsync(HttpMethod.Put, $"config/values/{number / 2}", RandomNumberGenerator.GetBytes(ValueBytes), "application/octet-stream");
 
     /// <summary>Sends transactions with very many empty operations and with one large value, in turns.</summary>
-    private Task<ErrorCode> SendLargeBodyAsync(long number) => SendAsync(HttpMethod.Post, "txn", LargeBodies[number % 2], "application/json");
+    private Task<ErrorCode> SendLargeBodyAsync(long number) => SendAsync(HttpMethod.Post, "txn", LargeBodies[number % 2]);
 
     private static byte[] TransactionOf(string operations) => Encoding.UTF8.GetBytes($$"""{"then":[{{operations}}]}""");
 
-    private async Task<ErrorCode> SendAsync(HttpMethod method, string path, byte[] body, string contentType)
+    private async Task<ErrorCode> SendAsync(HttpMethod method, string path, byte[]? body = null, string contentType = "application/json")
     {
-        using HttpRequestMessage request = new(method, $"{address}/v1/{path}") { Content = new ByteArrayContent(body) };
-        request.Content.Headers.ContentType = new(contentType);
+        using HttpRequestMessage request = new(method, $"{address}/v1/{path}");
+        request.Content = body is null ? null : new ByteArrayContent(body) { Headers = { ContentType = new(contentType) } };
         try
         {
             using HttpResponseMessage response = await _http.SendAsync(request);

@@ -4,6 +4,7 @@ using Coordinator.Api.Http.Json;
 using Coordinator.Api.Http.Requests;
 using Coordinator.Api.Http.Responses;
 using Coordinator.Contracts;
+using Coordinator.Peers.Memory;
 using Coordinator.Silo.Http;
 
 namespace Coordinator.Api.Http.Events;
@@ -16,6 +17,11 @@ namespace Coordinator.Api.Http.Events;
 internal sealed class EventStreamServer(
     ValidatingGateway gateway, HttpInterfaceOptions options, TimeProvider time, ILogger logger, CancellationToken stopping)
 {
+    private const int SmallBatchBytes = 1024;
+
+    /// <summary>A stream's <see cref="ServerSentEventBuffer"/>, and the data that the web server buffers.</summary>
+    private const int SendingBytes = 192 * 1024;
+
     // Sending a change to thousands of watchers takes seconds. This semaphore limits how many streams format events at
     // the same time, so that the streams do not fill the thread pool queue and delay other requests.
     private readonly SemaphoreSlim _turns = new(Environment.ProcessorCount);
@@ -97,9 +103,19 @@ internal sealed class EventStreamServer(
             if (!await caller.IsStillValidAsync(context.RequestAborted))
                 page = new WatchPage { Error = ErrorCode.Unauthenticated, Message = Caller.Ended };
             // Request the next batch of watch events only after the client has read the current batch.
-            if (!await stream.SendAsync(PiecesOf(page, formatter)) || page is { Error: not ErrorCode.Ok })
+            if (!await SendAsync(stream, page, formatter, context.RequestAborted) || page is { Error: not ErrorCode.Ok })
                 return;
         }
+    }
+
+    /// <summary>A large batch waits for memory, because one change reaches all streams at the same time.</summary>
+    private async Task<bool> SendAsync(EventStream stream, WatchPage? page, IWatchEventFormatter formatter, CancellationToken abandoned)
+    {
+        using ResponseMemoryBudget.Share room = options.Memory.HttpResponses.Open();
+        if (page?.CalculateSize() > SmallBatchBytes)
+            await room.ReserveAsync(SendingBytes, abandoned);
+
+        return await stream.SendAsync(PiecesOf(page, formatter));
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> PiecesOf(WatchPage? page, IWatchEventFormatter formatter)

@@ -26,8 +26,7 @@ internal static class HttpQueryExecutor
             await ProblemDetailsWriter.WriteAsync(context, rejection);
             return null;
         }
-        QueryResponse response = await gateway.QueryAsync(
-            fields.RequestedGroup, query, ClientApiServiceResolver.CallerOf(context), context.RequestAborted, showsSecrets);
+        QueryResponse response = await ResponseAdmission.QueryAsync(context, gateway, fields.RequestedGroup, query, showsSecrets);
         HttpResponseWriter.SetPositionHeaders(context, response.Position);
         if (response.Error == ErrorCode.Ok)
             return response;

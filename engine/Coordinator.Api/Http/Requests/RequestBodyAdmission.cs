@@ -1,9 +1,9 @@
 using System.Threading.RateLimiting;
+using Coordinator.Api.Access;
 using Coordinator.Api.Access.Memory;
 using Coordinator.Contracts;
 using Coordinator.Peers.Memory;
 using Coordinator.Silo.Http;
-using Microsoft.Extensions.Options;
 
 namespace Coordinator.Api.Http.Requests;
 
@@ -41,7 +41,7 @@ internal static class RequestBodyAdmission
         // Later HTTP versions share one flow control window among requests. Unread bodies would fill that window and
         // block the requests that have a turn.
         bool waits = size > MediumBodyBytes && (HttpProtocol.IsHttp11(context.Request.Protocol) || HttpProtocol.IsHttp10(context.Request.Protocol));
-        HttpInterfaceOptions options = context.RequestServices.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value;
+        HttpInterfaceOptions options = ClientApiServiceResolver.OptionsOf(context);
         if (!options.Memory.TryChargeRequest(size, waits ? MemoryCosts.OfUnreadBody(options, size) : MemoryCosts.OfRequest(size), out MemoryCharge charge))
             throw new BadHttpRequestException(options.Memory.DescribeBusy(), StatusCodes.Status503ServiceUnavailable);
 

@@ -29,7 +29,7 @@ internal sealed class FeatureFlagEndpoints(ValidatingGateway gateway, HttpInterf
         await RolloutEndpoints.RespondAsync(context, fields, ResponseJsonContext.Default.FeatureFlagListJson, async () =>
         {
             // A flag can share a key with a secret. The response has only the IDs and states of the flags.
-            GatewayRolloutStore store = new(gateway, ClientApiServiceResolver.CallerOf(context).WithSecrets());
+            GatewayRolloutStore store = ResponseAdmission.StoreForListing(context, gateway, ClientApiServiceResolver.CallerOf(context).WithSecrets());
             FeatureFlagInventory flags = await FeatureFlagInventory.ReadAsync(store, prefix, isOffline: false, context.RequestAborted);
             return FeatureFlagListJson.Of(flags);
         });

@@ -130,8 +130,7 @@ internal sealed class PartitionEndpoints(ValidatingGateway gateway)
             if (_first is null)
                 return await HttpQueryExecutor.ExecuteAsync(context, gateway, _first = query, fields);
             (query.Serializable, query.SeenIndex) = (_first.Serializable, _first.SeenIndex);
-            QueryResponse response = await gateway.QueryAsync(
-                fields.RequestedGroup, query, ClientApiServiceResolver.CallerOf(context), context.RequestAborted, isCounted: false);
+            QueryResponse response = await ResponseAdmission.QueryAsync(context, gateway, fields.RequestedGroup, query, isCounted: false);
             if (response.Error == ErrorCode.Ok)
                 return response;
             await ProblemDetailsWriter.WriteAsync(context, response.Error, response.Message, response.LeaderHint);

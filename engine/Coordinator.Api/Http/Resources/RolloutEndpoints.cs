@@ -44,8 +44,10 @@ internal sealed class RolloutEndpoints(ValidatingGateway gateway, HttpInterfaceO
         RequestFields fields = QueryStringParser.Read(target.Query);
         string prefix = PrefixIn(fields);
         bool withValues = fields.Flag("values") ?? false;
+        GatewayRolloutStore store = ResponseAdmission.StoreForListing(context, gateway, ClientApiServiceResolver.CallerOf(context));
+        RolloutWorkflow flow = new(store, ClientApiServiceResolver.TimeOf(context));
         await RespondAsync(context, fields, ResponseJsonContext.Default.RolloutListJson, async () =>
-            new((await FlowFor(context).ListAsync(prefix, context.RequestAborted))
+            new((await flow.ListAsync(prefix, context.RequestAborted))
                 .Select(rollout => ToJson(rollout) with { Changes = withValues ? ChangesOf(rollout) : null })));
     }
 

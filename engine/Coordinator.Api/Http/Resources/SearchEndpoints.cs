@@ -104,8 +104,7 @@ internal sealed class SearchEndpoints(ValidatingGateway gateway)
         {
             Query query = request(next.Value, left);
             (query.Serializable, query.SeenIndex) = (isSerializable, seenIndex);
-            QueryResponse response = await gateway.QueryAsync(
-                next.Value.Group, query, ClientApiServiceResolver.CallerOf(context), context.RequestAborted, showsSecrets: false);
+            QueryResponse response = await ResponseAdmission.QueryAsync(context, gateway, next.Value.Group, query, showsSecrets: false);
             if (responses.Count == 0 && only is not null)
                 HttpResponseWriter.SetPositionHeaders(context, response.Position);
             if (response.Error != ErrorCode.Ok)

@@ -29,6 +29,7 @@ internal sealed class TransactionEndpoints(ValidatingGateway gateway)
         command.Transaction = TransactionJsonReader.Read(fields);
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { } response)
         {
+            await ResponseAdmission.AdmitAsync(context, response);
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.TransactionResultJson,
                 ToJson(command.Transaction, response) with { Warning = ConfigEndpoints.WarningOf(response) });

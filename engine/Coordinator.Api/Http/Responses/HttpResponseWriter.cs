@@ -49,9 +49,35 @@ internal static class HttpResponseWriter
 
         // The web server copies each write, so a large value would otherwise be in memory once for every reader.
         const int PieceBytes = 32 * 1024;
-        for (; body.Length > PieceBytes; body = body[PieceBytes..])
-            await response.Body.WriteAsync(body[..PieceBytes], context.RequestAborted);
-        await response.Body.WriteAsync(body, context.RequestAborted);
+        if (body.Length <= PieceBytes)
+        {
+            await response.Body.WriteAsync(body, context.RequestAborted);
+            return;
+        }
+
+        for (int start = 0; start < body.Length; start += PieceBytes)
+        {
+            if (!await TryWriteAsync(context, body[start..Math.Min(start + PieceBytes, body.Length)]))
+                return;
+        }
+    }
+
+    /// <summary>Writes a part of a large response, for whose memory other responses might be waiting.</summary>
+    /// <returns>False if the client was disconnected because it stopped reading.</returns>
+    public static async Task<bool> TryWriteAsync(HttpContext context, ReadOnlyMemory<byte> piece)
+    {
+        using CancellationTokenSource timeout = new(ClientApiServiceResolver.OptionsOf(context).StreamWriteTimeout, ClientApiServiceResolver.TimeOf(context));
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
+        try
+        {
+            await context.Response.Body.WriteAsync(piece, either.Token);
+            return true;
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        {
+            context.Abort();
+            return false;
+        }
     }
 
     /// <summary>

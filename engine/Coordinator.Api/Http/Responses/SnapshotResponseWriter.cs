@@ -11,7 +11,7 @@ namespace Coordinator.Api.Http.Responses;
 /// Sends a snapshot as a file. A client that stops reading for too long is disconnected. An incomplete file is
 /// recognizable by its missing final checksum.
 /// </summary>
-internal sealed class SnapshotResponseWriter(HttpInterfaceOptions options, TimeProvider time, ILogger logger)
+internal sealed class SnapshotResponseWriter(HttpInterfaceOptions options, ILogger logger)
 {
     public async Task SendAsync(HttpContext context, SavedState state)
     {
@@ -26,27 +26,11 @@ internal sealed class SnapshotResponseWriter(HttpInterfaceOptions options, TimeP
             state.Group, state.Index, SnapshotFile.LengthOf(state), Caller.AddressOf(context));
         foreach (ReadOnlyMemory<byte> piece in SnapshotFile.PiecesOf(state))
         {
-            if (!await SendAsync(context, piece))
+            if (!await HttpResponseWriter.TryWriteAsync(context, piece))
             {
                 logger.SnapshotCutOff(state.Group, DurationFormat.Of(options.StreamWriteTimeout));
-                context.Abort();
                 return;
             }
-        }
-    }
-
-    private async Task<bool> SendAsync(HttpContext context, ReadOnlyMemory<byte> piece)
-    {
-        using CancellationTokenSource timeout = new(options.StreamWriteTimeout, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
-        try
-        {
-            await context.Response.Body.WriteAsync(piece, either.Token);
-            return true;
-        }
-        catch (OperationCanceledException) when (timeout.IsCancellationRequested && !context.RequestAborted.IsCancellationRequested)
-        {
-            return false;
         }
     }
 }

@@ -1,11 +1,11 @@
 using Coordinator.Transport.Threads;
 
-namespace Coordinator.Api.Wire;
+namespace Coordinator.Peers.Memory;
 
 /// <summary>
-/// Limits the memory that one connection uses for large responses that are waiting to be sent. A response waits until
-/// the client has read earlier responses. Requests that need memory from this budget are served in FIFO order. The
-/// budget is never exceeded, except by a single response that is larger than the whole budget.
+/// Limits the memory of large responses that are waiting to be sent. A response waits until clients have read earlier
+/// responses. Requests that need memory from this budget are served in FIFO order. The budget is never exceeded, except
+/// by a single response that is larger than the whole budget.
 /// </summary>
 [RunsOnDedicatedThreads]
 internal sealed class ResponseMemoryBudget(long maxBytes)

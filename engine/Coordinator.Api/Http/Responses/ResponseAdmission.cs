@@ -1,0 +1,81 @@
+using Coordinator.Api.Access;
+using Coordinator.Api.Rollouts;
+using Coordinator.Contracts;
+using Coordinator.Peers.Memory;
+
+namespace Coordinator.Api.Http.Responses;
+
+/// <summary>Charges large results to the memory budget until their HTTP responses are complete.</summary>
+/// <remarks>A request can run several queries, but only one at a time. It is charged for the largest result.</remarks>
+internal static class ResponseAdmission
+{
+    /// <summary>A smaller response leaves the process at once, because it fits into the buffer of a socket.</summary>
+    private const int SmallResultBytes = 16 * 1024;
+
+    /// <summary>A result is in memory as objects, and as JSON in a buffer that grows by doubling.</summary>
+    private const int JsonCopies = 3;
+
+    /// <inheritdoc cref="ValidatingGateway.QueryAsync"/>
+    public static Task<QueryResponse> QueryAsync(
+        HttpContext context, ValidatingGateway gateway, int? requestedGroup, Query query, bool showsSecrets = true, bool isCounted = true)
+    {
+        Caller caller = ClientApiServiceResolver.CallerOf(context);
+        return ReadAsync(
+            context, isFirst => gateway.QueryAsync(requestedGroup, query, caller, context.RequestAborted, showsSecrets, isCounted && isFirst),
+            // A single value is sent as it is.
+            response => CostOf(response.CalculateSize(), copies: query.GetConfig is null ? JsonCopies : 1));
+    }
+
+    /// <summary>Returns the store for a response that has no pages, and that can therefore have any size.</summary>
+    /// <remarks>The request must not wait for long, because a listing of several pages takes the whole share.</remarks>
+    public static GatewayRolloutStore StoreForListing(HttpContext context, ValidatingGateway gateway, Caller caller)
+    {
+        // The users of a store can list several prefixes at once. A budget of one unit is a fair lock.
+        ResponseMemoryBudget turns = new(1);
+        return new(gateway, caller) { PageReader = ReadPageAsync };
+
+        async Task<QueryResponse> ReadPageAsync(Query query, bool isCounted)
+        {
+            using ResponseMemoryBudget.Share turn = turns.Open();
+            await turn.ReserveAsync(1, context.RequestAborted);
+            return await ReadAsync(
+                context, isFirst => gateway.QueryAsync(null, query, caller, context.RequestAborted, isCounted: isCounted && isFirst),
+                page => page.More ? int.MaxValue : CostOf(page.CalculateSize(), JsonCopies));
+        }
+    }
+
+    /// <summary>Completes when the result of a command can be formatted. Its values belong to the state.</summary>
+    public static Task AdmitAsync(HttpContext context, CommandResponse response) => CostOf(response.CalculateSize(), JsonCopies) is > 0 and int bytes
+        ? ShareOf(context).ReserveAsync(bytes, context.RequestAborted)
+        : Task.CompletedTask;
+
+    /// <summary>Discards a result that has no room, and reads it again when there is room.</summary>
+    /// <param name="read">Receives whether this is the first attempt.</param>
+    private static async Task<QueryResponse> ReadAsync(HttpContext context, Func<bool, Task<QueryResponse>> read, Func<QueryResponse, int> costOf)
+    {
+        for (bool isFirst = true; ; isFirst = false)
+        {
+            QueryResponse? response = await read(isFirst);
+            int bytes = costOf(response);
+            if (bytes == 0 || ShareOf(context).TryReserve(bytes))
+                return response;
+
+            // A waiting request must not keep its result alive.
+            response = null;
+            await ShareOf(context).ReserveAsync(bytes, context.RequestAborted);
+        }
+    }
+
+    private static int CostOf(int size, int copies) => size <= SmallResultBytes ? 0 : copies * size;
+
+    private static ResponseMemoryBudget.Share ShareOf(HttpContext context)
+    {
+        if (context.Features.Get<ResponseMemoryBudget.Share>() is { } known)
+            return known;
+
+        ResponseMemoryBudget.Share share = ClientApiServiceResolver.OptionsOf(context).Memory.HttpResponses.Open();
+        context.Features.Set(share);
+        context.Response.RegisterForDispose(share);
+        return share;
+    }
+}
