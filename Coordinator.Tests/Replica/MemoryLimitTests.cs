@@ -199,6 +199,32 @@ public sealed class MemoryLimitTests
     }
 
     [Fact]
+    public void Finished_job_runs_leave_room_for_locks()
+    {
+        const int Jobs = 100, Runs = 20;
+        _account.SetLocalPeers(27);
+        long session = CreateSession();
+        for (int job = 0; job < Jobs; job++)
+        {
+            string name = $"job/{job}";
+            Assert.Equal(ErrorCode.Ok, Do(new() { SessionId = session, PutJob = new() { Name = name, Schedule = "A" } }));
+            for (int run = 0; run < Runs; run++)
+            {
+                AcquireLock start = State.JobGroup.Claim(++_peer.UnixMs, _peer.Machine.State.Jobs.Find(name)!.Version, job: name);
+                start.Label = new('x', 1000);
+                Assert.Equal(ErrorCode.Ok, Do(new() { SessionId = session, AcquireLock = start }));
+                ReleaseLock end = new() { Name = name, Result = new() { Outcome = RunOutcome.Succeeded } };
+                Assert.Equal(ErrorCode.Ok, Do(new() { SessionId = session, ReleaseLock = end }));
+            }
+        }
+
+        Assert.Equal(ErrorCode.Ok, Do(Acquire(session, 0)));
+        CoordinationState state = _peer.Machine.State, loaded = CoordinationState.ReadSnapshot(state.Freeze().Serialize());
+        Assert.Equal([_peer.UnixMs - 1, _peer.UnixMs], state.Jobs.Find($"job/{Jobs - 1}")!.Past.TakeLast(2).Select(past => past.Run.Due.DueMs));
+        Assert.Equal((state.ContentsHash(), state.TrimmableRunBytes), (loaded.ContentsHash(), loaded.TrimmableRunBytes));
+    }
+
+    [Fact]
     public void A_state_beyond_the_budget_still_allows_sessions_renewals_and_deletes()
     {
         Do(Put("a"));

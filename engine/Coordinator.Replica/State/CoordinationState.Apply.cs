@@ -344,6 +344,9 @@ internal sealed partial class CoordinationState
             case Command.OperationOneofCase.TrimRecords:
                 Jobs.TrimFailures(command.TrimRecords.MaxBytes / 3, context);
                 Grants.Ended.TrimTo(command.TrimRecords.MaxBytes - Jobs.Failures.MemoryBytes);
+                if (command.TrimRecords.RunsPerJob > 0)
+                    Jobs.TrimRuns(command.TrimRecords.RunsPerJob);
+
                 return new ApplyResult(Nothing, 0);
             case Command.OperationOneofCase.ChangePeers:
                 return Reject(ErrorCode.PeerChangeRefused, "Peers can be changed only by a membership entry.");

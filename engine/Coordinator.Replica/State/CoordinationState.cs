@@ -274,8 +274,11 @@ internal sealed partial class CoordinationState
     /// <summary>Writes a snapshot. Replicas that applied the same entries write the same bytes.</summary>
     public void WriteSnapshot(IBufferWriter<byte> output) => Freeze().WriteSnapshot(output);
 
-    /// <summary>The estimated memory of the records that a <see cref="TrimRecords"/> command can discard.</summary>
+    /// <summary>The estimated memory of the records that <see cref="TrimRecords.MaxBytes"/> limits.</summary>
     internal long TrimmableBytes => Grants.Ended.MemoryBytes + Jobs.Failures.MemoryBytes;
+
+    /// <inheritdoc cref="StateSizeEstimator.TrimmableRunBytes"/>
+    internal long TrimmableRunBytes => _size.TrimmableRunBytes;
 
     /// <summary>Returns a hash of the snapshot's bytes. The cost is that of writing a snapshot.</summary>
     public ulong ComputeStateHash() => Freeze().ComputeHash();

@@ -39,11 +39,15 @@ internal sealed class StateSizeEstimator
     private const int SessionObjects = 5;
 
     private long _objects;
+    private long _olderRunBytes;
 
     public long Bytes { get; private set; }
 
     /// <summary>The memory that a peer needs to hold these objects, and to replace them from a snapshot.</summary>
     public long MemoryBytes => (MemoryFactor * Bytes) + (ObjectBytes * _objects);
+
+    /// <summary>The part of <see cref="MemoryBytes"/> that <see cref="JobTable.TrimRuns"/> can free.</summary>
+    public long TrimmableRunBytes => MemoryFactor * _olderRunBytes;
 
     /// <summary>Returns an upper estimate of what a command adds to <see cref="MemoryBytes"/>.</summary>
     /// <param name="objects">The number of grants, sessions or jobs that the command creates.</param>
@@ -75,13 +79,13 @@ internal sealed class StateSizeEstimator
             + (4 * sizeof(long) * job.Ledger.Skipped.Count) + (sizeof(long) * job.Canceled.Count);
         foreach (PreviousJobSchedule earlier in job.Earlier)
             bytes += ReplacedScheduleBytes + Of(earlier.Text);
-        foreach (CompletedJobRun past in job.Past)
-            bytes += PastRunBytes + Of(past.Run.Instance) + Of(past.Message) + past.Run.Due.CountRequestBytes();
         foreach (WaitingJobRun requested in job.Requested)
             bytes += RequestedRunBytes + requested.Due.CountRequestBytes();
-        foreach (RequestedRunOutcome outcome in job.Outcomes.OldestFirst)
-            bytes += RequestedRunBytes + outcome.Run.CountRequestBytes() + Of(outcome.Message);
-        Count(job, bytes);
+
+        (int All, int Older) runs = Sum(job.Past, static past => PastRunBytes + Of(past.Run.Instance) + Of(past.Message) + past.Run.Due.CountRequestBytes());
+        (int All, int Older) outcomes = Sum(job.Outcomes.OldestFirst, static one => RequestedRunBytes + one.Run.CountRequestBytes() + Of(one.Message));
+        Count(job, bytes + runs.All + outcomes.All);
+        CountOlderRuns(job, runs.Older + outcomes.Older);
     }
 
     /// <summary>Updates the size estimate when a resource is added or removed.</summary>
@@ -92,7 +96,12 @@ internal sealed class StateSizeEstimator
         _objects += times;
     }
 
-    public void Forget(ExpiringItem ended) => Count(ended, 0);
+    public void Forget(ExpiringItem ended)
+    {
+        Count(ended, 0);
+        if (ended is Job job)
+            CountOlderRuns(job, 0);
+    }
 
     /// <summary>Updates the size estimate when request results are stored or removed.</summary>
     /// <param name="added">The number of added results, which is negative for removals.</param>
@@ -103,6 +112,26 @@ internal sealed class StateSizeEstimator
         Bytes += bytes - item.CountedBytes;
         _objects += (Math.Sign(bytes) - Math.Sign(item.CountedBytes)) * (item is Session ? SessionObjects : 1);
         item.CountedBytes = bytes;
+    }
+
+    private void CountOlderRuns(Job job, int bytes)
+    {
+        _olderRunBytes += bytes - job.CountedRunBytes;
+        job.CountedRunBytes = bytes;
+    }
+
+    /// <summary>Returns the size of all runs, and the size without the newest runs, which a job always keeps.</summary>
+    private static (int All, int Older) Sum<T>(IReadOnlyList<T> oldestFirst, Func<T, int> sizeOf)
+    {
+        (int all, int older) = (0, 0);
+        for (int i = 0; i < oldestFirst.Count; i++)
+        {
+            all += sizeOf(oldestFirst[i]);
+            if (i < oldestFirst.Count - JobTable.MinRetainedRuns)
+                older = all;
+        }
+
+        return (all, older);
     }
 
     private static int Of(Principal owner)

@@ -34,9 +34,11 @@ internal sealed class RequestedRunOutcomes
 
         _outcomes.RemoveAll(earlier => earlier.Run.RunId == outcome.Run.RunId);
         _outcomes.Add(outcome);
-        if (_outcomes.Count > JobRules.RetainedOutcomes)
-            _outcomes.RemoveAt(0);
+        Trim(JobRules.RetainedOutcomes);
     }
+
+    /// <summary>Discards the oldest outcomes beyond the given number.</summary>
+    public void Trim(int kept) => _outcomes.RemoveRange(0, Math.Max(0, _outcomes.Count - kept));
 
     private static RequestedRunStage StageOf(RunOutcome outcome) => outcome switch
     {
