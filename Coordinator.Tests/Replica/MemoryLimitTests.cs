@@ -225,6 +225,27 @@ public sealed class MemoryLimitTests
     }
 
     [Fact]
+    public async Task A_peer_builds_only_as_many_pages_as_fit_into_the_share_of_its_group()
+    {
+        ListingLimiter limiter = new(new MemoryLimits(_budget.Heap, 0, _account));
+        TaskCompletionSource<QueryResponse> page = new();
+        int started = 0;
+
+        Task[] listings = [.. Enumerable.Range(0, 20).Select(_ => limiter.RunAsync(List, CancellationToken.None))];
+
+        Assert.Equal(6, started);
+        page.SetResult(new QueryResponse());
+        await Task.WhenAll(listings);
+        Assert.Equal(20, started);
+
+        Task<QueryResponse> List()
+        {
+            Interlocked.Increment(ref started);
+            return page.Task;
+        }
+    }
+
+    [Fact]
     public void A_state_beyond_the_budget_still_allows_sessions_renewals_and_deletes()
     {
         Do(Put("a"));

@@ -178,6 +178,25 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
         }
 
         await UntilAsync(() => (_budget.UsedBytes, _budget.RequestBytes) == (0, 0));
+        using ResponseMemoryBudget.Share all = _budget.WireResults.Open();
+        await UntilAsync(() => all.TryReserve((int)_budget.Heap.ResponseBytes));
+    }
+
+    [Fact]
+    public async Task A_large_result_without_room_is_discarded_and_read_again()
+    {
+        using WireTestClient client = await _silo.ConnectAsync();
+        await client.RequestAsync(Put(1, bytes: 100_000));
+        using ResponseMemoryBudget.Share others = _budget.WireResults.Open();
+        Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes));
+
+        await client.SendAsync(Get(2, "a"));
+        await client.RequestAsync(Get(3, "b"));
+        Assert.Equal(4, (await client.RequestAsync(Put(4, bytes: 90_000))).CorrelationId);
+        others.Dispose();
+
+        Assert.Equal(90_000, (await client.ReceiveAsync())!.Query.Entries[0].Value.Length);
+        await UntilAsync(() => others.TryReserve((int)_budget.Heap.ResponseBytes));
     }
 
     [Fact]

@@ -10,20 +10,20 @@ namespace Coordinator.Api.Wire;
 /// </summary>
 internal sealed class BulkFrameQueue(MemoryBudget budget) : IDisposable
 {
-    private readonly Queue<(IMessage Frame, int Bytes)> _waiting = new();
+    private readonly Queue<QueuedFrame> _waiting = new();
     private int _sendingBytes;
 
     public bool IsEmpty => _waiting.Count == 0;
 
-    public void Add(IMessage frame, int bytes) => _waiting.Enqueue((frame, bytes));
+    public void Add(QueuedFrame frame) => _waiting.Enqueue(frame);
 
     /// <summary>Passes on the next frames, of which at most one is large. Call it before each message.</summary>
     public void MoveTo(OutgoingFrames frames)
     {
         if (!frames.BulkWaits)
-            Dispose();
+            ReturnSent();
 
-        while (_sendingBytes == 0 && _waiting.TryPeek(out (IMessage Frame, int Bytes) next))
+        while (_sendingBytes == 0 && _waiting.TryPeek(out QueuedFrame next))
         {
             if (next.Bytes > FrameLimits.FrameBytesMax)
             {
@@ -34,13 +34,24 @@ internal sealed class BulkFrameQueue(MemoryBudget budget) : IDisposable
 
             _waiting.Dequeue();
             frames.AddBulk(next.Frame, next.Bytes);
+            next.Result?.Dispose();
         }
     }
 
     public void Dispose()
+    {
+        ReturnSent();
+        while (_waiting.TryDequeue(out QueuedFrame unsent))
+            unsent.Result?.Dispose();
+    }
+
+    private void ReturnSent()
     {
         if (_sendingBytes > 0)
             budget.ReturnResponse(_sendingBytes);
         _sendingBytes = 0;
     }
 }
+
+/// <param name="Result">The reservation of a large query result, which ends when the frame is serialized.</param>
+internal readonly record struct QueuedFrame(IMessage Frame, int Bytes, ResponseMemoryBudget.Share? Result = null);

@@ -23,8 +23,9 @@ internal sealed class WireRequestHandler(
     private readonly PendingRequestLimiter _limits = new(options);
 
     // Queries and transactions have separate memory budgets for their responses. Without a quorum, transactions are
-    // blocked, and a shared budget would make queries wait behind them.
-    private readonly ResponseMemoryBudget _readRoom = new(options.OutgoingBytesMax);
+    // blocked, and a shared budget would make queries wait behind them. One client's results take at most a quarter of
+    // the process's share, in addition to those in its send queue.
+    private readonly ResponseMemoryBudget _readRoom = new(Math.Min(options.OutgoingBytesMax, options.Memory.Heap.ResponseBytes / 4));
     private readonly ResponseMemoryBudget _transactionRoom = new(options.OutgoingBytesMax);
     private readonly TaskCompletionSource _transactionsEnded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _stopping;
@@ -110,7 +111,8 @@ internal sealed class WireRequestHandler(
     private async Task RespondAsync(PendingRequest request, ClientFrame frame, MemoryCharge charge)
     {
         using Activity? span = RequestTracer.Begin(frame);
-        using ResponseMemoryBudget.Share room = (frame.Command is null ? _readRoom : _transactionRoom).Open();
+        ResponseMemoryBudget.Share? transactionRoom = null;
+        QueryResultReservation? room = null;
         long begunAt = RequestMetrics.Begin();
         try
         {
@@ -129,12 +131,12 @@ internal sealed class WireRequestHandler(
             // Reserve memory for the response before executing a transaction that reads keys. Unlike a query, the
             // transaction cannot be repeated later to get its results again.
             if (frame.Command?.Transaction is { } transaction && Reads(transaction))
-                await room.ReserveAsync(Limits.MaxTransactionResponseBytes, request.Token);
+                await (transactionRoom = _transactionRoom.Open()).ReserveAsync(Limits.MaxTransactionResponseBytes, request.Token);
             ServerFrame? response = await RequestAsync(frame, isFirst: true, begunAt, request.Token);
             int bytes = response.CalculateSize();
             // If the memory budget has no room for a query's response, discard the response and repeat the query when
             // there is room.
-            while (frame.Query is not null && bytes > WireSendQueue.MaxSmallBytes && !room.TryReserve(bytes))
+            while (frame.Query is not null && bytes > WireSendQueue.MaxSmallBytes && !(room ??= new(_readRoom, options.Memory.WireResults)).TryReserve(bytes))
             {
                 response = null;
                 await room.ReserveAsync(bytes, request.Token);
@@ -145,7 +147,7 @@ internal sealed class WireRequestHandler(
                 bytes = PendingRequestLimiter.RejectTooLarge(response, bytes);
             RequestTracer.End(span, response);
             if (bytes > WireSendQueue.MaxSmallBytes)
-                await outbox.WhenRoomAsync(() => Send(request, response, bytes), request.Token);
+                await outbox.WhenRoomAsync(() => Send(request, response, bytes, room?.Detach()), request.Token);
             else
                 Send(request, response, bytes);
         }
@@ -155,6 +157,8 @@ internal sealed class WireRequestHandler(
         }
         finally
         {
+            room?.Dispose();
+            transactionRoom?.Dispose();
             charge.Dispose();
             if (frame.Command?.Transaction is not null)
                 EndTransaction();
@@ -282,12 +286,14 @@ internal sealed class WireRequestHandler(
 
     private void Send(PendingRequest request, ServerFrame response) => Send(request, response, response.CalculateSize());
 
-    private void Send(PendingRequest request, ServerFrame response, int bytes)
+    private void Send(PendingRequest request, ServerFrame response, int bytes, ResponseMemoryBudget.Share? result = null)
     {
         // The order matters. Free the correlation id first, because the client can reuse the id as soon as the response
         // arrives. Then queue the response. Finally, mark the request as done.
         if (_open.Free(request))
-            outbox.Send(response, bytes);
+            outbox.Send(response, bytes, result);
+        else
+            result?.Dispose();
         _open.Done();
     }
 

@@ -31,8 +31,7 @@ internal sealed class WireSendQueue(IMessageChannel channel, HttpInterfaceOption
 
     private static readonly TimeSpan MemoryRetryDelay = TimeSpan.FromMilliseconds(20);
 
-    private readonly Channel<(IMessage Frame, int Bytes)> _waiting =
-        Channel.CreateUnbounded<(IMessage, int)>(new UnboundedChannelOptions { SingleReader = true });
+    private readonly Channel<QueuedFrame> _waiting = Channel.CreateUnbounded<QueuedFrame>(new UnboundedChannelOptions { SingleReader = true });
     private readonly OutgoingFrames _frames = new();
     private readonly BulkFrameQueue _bulk = new(options.Memory);
     private CancellationTokenSource _sendTimeout = new();
@@ -57,15 +56,17 @@ internal sealed class WireSendQueue(IMessageChannel channel, HttpInterfaceOption
 
     /// <summary>Queues a frame.</summary>
     /// <param name="bytes">The frame's size.</param>
-    public void Send(IMessage frame, int bytes)
+    /// <param name="result">The reservation of a large frame, which this queue disposes.</param>
+    public void Send(IMessage frame, int bytes, ResponseMemoryBudget.Share? result = null)
     {
-        if (Interlocked.Add(ref _waitingBytes, bytes) <= options.OutgoingBytesMax)
+        if (Interlocked.Add(ref _waitingBytes, bytes) > options.OutgoingBytesMax)
         {
-            _waiting.Writer.TryWrite((frame, bytes));
-            return;
+            Overflowed = true;
+            Abort();
         }
-        Overflowed = true;
-        Abort();
+
+        if (!_waiting.Writer.TryWrite(new(frame, bytes, result)))
+            result?.Dispose();
     }
 
     /// <summary>
@@ -80,7 +81,7 @@ internal sealed class WireSendQueue(IMessageChannel channel, HttpInterfaceOption
         if (Interlocked.Read(ref _waitingBytes) + bytes > options.WatchBytesMax)
             return false;
         Interlocked.Add(ref _waitingBytes, bytes);
-        return _waiting.Writer.TryWrite((frame, bytes));
+        return _waiting.Writer.TryWrite(new(frame, bytes));
     }
 
     /// <summary>
@@ -146,14 +147,17 @@ internal sealed class WireSendQueue(IMessageChannel channel, HttpInterfaceOption
     {
         _sendTimeout.Dispose();
         _bulk.Dispose();
+        _waiting.Writer.TryComplete();
+        while (_waiting.Reader.TryRead(out QueuedFrame unsent))
+            unsent.Result?.Dispose();
     }
 
     private async Task SendWaitingAsync()
     {
         while (true)
         {
-            while (_waiting.Reader.TryRead(out (IMessage Frame, int Bytes) next))
-                Add(next.Frame, next.Bytes);
+            while (_waiting.Reader.TryRead(out QueuedFrame next))
+                Add(next);
             _bulk.MoveTo(_frames);
             if (_delayedGoodbye is not null && _frames.IsEmpty && _bulk.IsEmpty)
             {
@@ -183,13 +187,14 @@ internal sealed class WireSendQueue(IMessageChannel channel, HttpInterfaceOption
 
     // Batches of watch events use the low-priority queue even if they are small, so that the batches of one watch stay
     // in order.
-    private void Add(IMessage frame, int bytes)
+    private void Add(QueuedFrame queued)
     {
+        (IMessage frame, int bytes, _) = queued;
         _hasLargeResults |= bytes > MaxSmallBytes && frame is ServerFrame { Command: not null };
         if (_hasLargeResults && frame is ServerFrame { Goodbye: not null })
             _delayedGoodbye = frame;
         else if (bytes > MaxSmallBytes || frame is EncodedPageFrame or ServerFrame { WatchPage: not null })
-            _bulk.Add(frame, bytes);
+            _bulk.Add(queued);
         else
             _frames.Add(frame, bytes);
     }

@@ -1,5 +1,6 @@
 using Coordinator.Contracts;
 using Coordinator.Peers.Loop;
+using Coordinator.Peers.Memory;
 using Coordinator.Replica;
 
 namespace Coordinator.Peers.Gateway;
@@ -43,6 +44,7 @@ internal partial class GroupGateway
                 : await FindAsync(() => MinimumLevel.IsClosed ? null : locate(origin.IsForwarded), origin, abandoned);
             response = reader switch
             {
+                ServingPeer.Local here when ListingLimiter.AppliesTo(query) => await ListLocallyAsync(query, here.Peer, abandoned),
                 ServingPeer.Local here => await QueryLocallyAsync(query, here.Peer, abandoned),
                 ServingPeer.Remote there => await ForwardQueryAsync(there.Silo, query, abandoned),
                 _ => new QueryResponse { Position = EmptyPosition(), Error = NoLeaderCodeFor(origin), Message = NoLeaderText },
@@ -52,6 +54,9 @@ internal partial class GroupGateway
 
         return response;
     }
+
+    private Task<QueryResponse> ListLocallyAsync(Query query, PeerLoop peer, CancellationToken abandoned) =>
+        peer.Listings.RunAsync(() => QueryLocallyAsync(query, peer, abandoned), abandoned);
 
     private async Task<QueryResponse> QueryLocallyAsync(Query query, PeerLoop peer, CancellationToken abandoned)
     {

@@ -1,6 +1,7 @@
 using Coordinator.Contracts;
 using Coordinator.Peers.Gateway;
 using Coordinator.Peers.Leaders;
+using Coordinator.Peers.Memory;
 using Coordinator.Peers.Storage;
 using Coordinator.Peers.Storage.Log;
 using Coordinator.Peers.Storage.Rollbacks.Hosts;
@@ -108,6 +109,7 @@ internal sealed class PeerLoop : IAsyncDisposable
         _failovers = activated.Failovers;
         Database = database;
         Memory = options.Memory;
+        Listings = new ListingLimiter(options.Memory);
 
         _inbox = new WorkQueue<PeerLoopInput>(database.Threads, RunTurn);
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence) { Clocks = activated.Clocks };
@@ -149,6 +151,8 @@ internal sealed class PeerLoop : IAsyncDisposable
 
     /// <inheritdoc cref="ReplicaOptions.Memory"/>
     internal MemoryLimits? Memory { get; }
+
+    internal ListingLimiter Listings { get; }
 
     /// <inheritdoc cref="LoadedPeer.DatabaseStart"/>
     internal long DatabaseStart { get; private set; }

@@ -28,6 +28,9 @@ internal sealed class MemoryBudget(long heapBytes)
     /// <summary>The memory for large HTTP responses and events while they are formatted and sent.</summary>
     public ResponseMemoryBudget HttpResponses { get; } = new(new HeapShares(heapBytes).ResponseBytes);
 
+    /// <summary>The memory for large results of WebSocket queries until they are serialized.</summary>
+    public ResponseMemoryBudget WireResults { get; } = new(new HeapShares(heapBytes).ResponseBytes);
+
     /// <summary>The charges for the state, and for everything else that lasts longer than a request.</summary>
     public long UsedBytes => Volatile.Read(ref _stateBytes) + Volatile.Read(ref _lastingBytes);
 

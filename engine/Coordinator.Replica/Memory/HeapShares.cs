@@ -40,7 +40,7 @@ internal readonly record struct HeapShares(long HeapBytes)
     /// <summary>The memory for requests in progress, which a burst cannot take from the state.</summary>
     public long RequestBytes => HeapBytes / 16;
 
-    /// <summary>The memory for the copies of large responses that are being sent, in each protocol.</summary>
+    /// <summary>The memory for large responses, in each stage from building a page to sending it.</summary>
     public long ResponseBytes => HeapBytes / 32;
 
     /// <summary>The most that settings and retained records count, so that they always leave room for locks.</summary>
