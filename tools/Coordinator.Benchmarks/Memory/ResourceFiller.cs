@@ -142,13 +142,14 @@ internal sealed class ResourceFiller(string address) : IAsyncDisposable
     }
 
     /// <summary>Many clients list full pages at once, through each protocol. Every listing must succeed.</summary>
+    /// <remarks>With larger values, this process would read its 2,000 sockets too slowly to respond to pings.</remarks>
     private async Task<FillResult> ListAsync()
     {
         const int Clients = 2_000;
         WireConnection writer = await ConnectAsync();
-        AddOne hold = InSessions(writer, number => new AcquireLock { Name = $"listed/{number}", Label = Padding });
+        AddOne hold = InSessions(writer, number => new AcquireLock { Name = $"listed/{number}", Label = Padding[..32] });
         for (int number = 0; number < Limits.PageItemsMax; number++)
-            await Task.WhenAll(hold(number), ExecuteAsync(writer, new() { PutConfig = new() { Key = $"listed/{number}", Value = RandomBytes(1000) } }));
+            await Task.WhenAll(hold(number), ExecuteAsync(writer, new() { PutConfig = new() { Key = $"listed/{number}", Value = RandomBytes(300) } }));
 
         List<WireConnection> readers = [];
         while (readers.Count < Clients)
