@@ -75,7 +75,7 @@ public partial class CoordinatorJobs
     /// <param name="runId">The <see cref="JobRunRequest.RunId"/> of the request.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>
-    /// The run, or <see langword="null"/> if it is unknown. A job retains the outcomes of its last 100 requests.
+    /// The run, or <see langword="null"/> if it is unknown. A job retains at most its last 100 outcomes.
     /// </returns>
     [AsyncMethodBuilder(typeof(InlineResumingTaskBuilder<>))]
     public virtual async Task<RequestedRunDescription?> GetRunAsync(string name, long runId, CancellationToken cancellationToken = default)

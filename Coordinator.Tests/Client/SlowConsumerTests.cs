@@ -61,7 +61,7 @@ public sealed class SlowConsumerTests
         while (host.Sent.Count > 0)
         {
             RespondToWatches();
-            Assert.InRange(watches.Values.Sum(watch => watch.WaitingBytes), 0, 16 << 20);
+            Assert.InRange(watches.Values.Sum(watch => watch.WaitingBytes), 0, 24 << 20);
             foreach (ConfigWatchOperation watch in watches.Values)
                 host.Machine.Taken(watch, watch.WaitingItems, watch.WaitingBytes, host.Now);
             host.Pass(TimeSpan.Zero);

@@ -231,9 +231,10 @@ public sealed class MemoryLimitTests
         TaskCompletionSource<QueryResponse> page = new();
         int started = 0;
 
-        Task[] listings = [.. Enumerable.Range(0, 20).Select(_ => limiter.RunAsync(List, CancellationToken.None))];
+        Task[] listings = [.. Enumerable.Range(0, 20).Select(_ => limiter.RunAsync(isSerializable: false, List, CancellationToken.None))];
 
         Assert.Equal(6, started);
+        Assert.True(limiter.RunAsync(isSerializable: true, () => Task.FromResult(new QueryResponse()), CancellationToken.None).IsCompleted);
         page.SetResult(new QueryResponse());
         await Task.WhenAll(listings);
         Assert.Equal(20, started);

@@ -105,7 +105,7 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
         Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes - 1));
 
         Task<HttpReply> large = _silo.SendAsync(method, path, body);
-        await UntilAsync(() => large.IsCompleted || HasWaitingResponse());
+        await UntilAsync(() => large.IsCompleted || HasWaiter(_budget.HttpResponses));
 
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/v1/config?prefix=b")).Status);
         Assert.False(large.IsCompleted);
@@ -115,19 +115,22 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_listing_without_pages_waits_for_all_other_large_responses_if_it_exceeds_one_page()
+    public async Task A_listing_without_pages_waits_for_other_such_listings_if_it_exceeds_one_page()
     {
-        using ResponseMemoryBudget.Share other = _budget.HttpResponses.Open();
+        using ResponseMemoryBudget.Share other = _budget.HttpListings.Open();
         Assert.True(other.TryReserve(1));
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/v1/releases")).Status);
-        _silo.Group.Querying = _ => Task.FromResult(new QueryResponse { More = true });
+        _silo.Group.Querying = _ => Task.FromResult(new QueryResponse { Position = new(), More = true });
+        int readsBefore = _silo.Group.Requested.Count;
 
         Task<HttpReply> large = _silo.SendAsync("GET", "/v1/releases");
-        await UntilAsync(() => large.IsCompleted || HasWaitingResponse());
+        await UntilAsync(() => _silo.Group.Requested.Count > readsBefore);
 
+        Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/v1/config")).Status);
         Assert.False(large.IsCompleted);
         other.Dispose();
         Assert.Equal(HttpStatusCode.OK, (await large).Status);
+        await UntilAsync(() => other.TryReserve(1));
     }
 
     [Fact]
@@ -135,13 +138,13 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
     {
         string value = new('x', 100_000);
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
-        using ResponseMemoryBudget.Share others = _budget.HttpResponses.Open();
+        using ResponseMemoryBudget.Share others = _budget.HttpEvents.Open();
         Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes - 1));
         using EventReader reader = await EventReader.OpenAsync(_silo.Client, "/v1/config?watch=true");
         Assert.Equal("6", (await reader.NextAsync())!.Id);
 
         watches.Write(ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7, value)));
-        await UntilAsync(HasWaitingResponse);
+        await UntilAsync(() => HasWaiter(_budget.HttpEvents));
         others.Dispose();
 
         Assert.Contains(value, (await reader.NextAsync())!.Data, StringComparison.Ordinal);
@@ -242,9 +245,9 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
     private static ClientFrame Put(long id, int bytes) =>
         new() { CorrelationId = id, Command = new() { PutConfig = new() { Key = "a", Value = ByteString.CopyFrom(new byte[bytes]) } } };
 
-    private bool HasWaitingResponse()
+    private static bool HasWaiter(ResponseMemoryBudget budget)
     {
-        using ResponseMemoryBudget.Share probe = _budget.HttpResponses.Open();
+        using ResponseMemoryBudget.Share probe = budget.Open();
         return !probe.TryReserve(1);
     }
 

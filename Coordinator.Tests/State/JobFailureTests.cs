@@ -156,6 +156,26 @@ public sealed class JobFailureTests
     }
 
     [Fact]
+    public void Trimming_keeps_the_failed_scheduled_run_behind_later_requested_runs()
+    {
+        Job job = new(1, "nightly");
+        JobRunAttempt[] runs =
+        [
+            new(1, 1, JobRunKind.Scheduled), new(2, 1, JobRunKind.Scheduled),
+            .. Enumerable.Range(3, 4).Select(due => new JobRunAttempt(due, 1, JobRunKind.Extra, RunId: due)),
+        ];
+        foreach (JobRunAttempt run in runs)
+            JobTable.AddPast(job, new(new(run, 1, "", 0, 0, false), 0, 0, run.IsAdditional ? RunOutcome.Succeeded : RunOutcome.Failed, ""));
+
+        JobHistoryTrimmer.Trim(job, new TrimRecords { RunsPerJob = 1 });
+        Assert.Equal([2, 5, 6], job.Past.Select(past => past.Run.Due.DueMs));
+        Assert.Equal((2, 4), (job.FindUnrepaired()?.Run.Due.DueMs, job.Outcomes.OldestFirst.Count));
+
+        JobHistoryTrimmer.Trim(job, new TrimRecords { OutcomesPerJob = 1 });
+        Assert.Equal([5, 6], job.Outcomes.OldestFirst.Select(outcome => outcome.Run.RunId));
+    }
+
+    [Fact]
     public void The_contents_hash_covers_the_stack_trace()
     {
         JobGroup other = _jobs.Copy();

@@ -101,17 +101,18 @@ internal sealed class StreamItemDispatcher(ClientStateMachineOptions options, Pe
         }
     }
 
-    /// <summary>Returns the room that the other streams leave, but at least an equal share.</summary>
+    /// <summary>Returns the room that the other streams leave, but at least a part of an equal share.</summary>
+    /// <remarks>The shares of 1,024 streams that fall behind in turn add up to twice the shared size.</remarks>
     private long ShareOf(StreamOperation stream)
     {
         (int count, long bytes) = (1, 0);
         foreach (StreamOperation other in open.All.OfType<StreamOperation>().Concat(_paused))
         {
-            if (other != stream)
+            if (other != stream && other.WaitingItems > 0)
                 (count, bytes) = (count + 1, bytes + other.WaitingBytes);
         }
 
-        return Math.Max(SharedBytes - bytes, SharedBytes / count);
+        return Math.Max(SharedBytes - bytes, SharedBytes / 4 / count);
     }
 
     private void Pause(StreamOperation stream, long resumeBytes)

@@ -139,7 +139,7 @@ internal sealed class WireRequestHandler(
             while (frame.Query is not null && bytes > WireSendQueue.MaxSmallBytes && !(room ??= new(_readRoom, options.Memory.WireResults)).TryReserve(bytes))
             {
                 response = null;
-                await room.ReserveAsync(bytes, request.Token);
+                await room.ReserveAsync(ResponseMemoryBudget.WithHeadroom(bytes), request.Token);
                 response = await RequestAsync(frame, isFirst: false, RequestMetrics.Begin(), request.Token);
                 bytes = response.CalculateSize();
             }

@@ -56,7 +56,7 @@ internal partial class GroupGateway
     }
 
     private Task<QueryResponse> ListLocallyAsync(Query query, PeerLoop peer, CancellationToken abandoned) =>
-        peer.Listings.RunAsync(() => QueryLocallyAsync(query, peer, abandoned), abandoned);
+        peer.Listings.RunAsync(query.Serializable, () => QueryLocallyAsync(query, peer, abandoned), abandoned);
 
     private async Task<QueryResponse> QueryLocallyAsync(Query query, PeerLoop peer, CancellationToken abandoned)
     {

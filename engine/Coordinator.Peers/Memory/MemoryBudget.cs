@@ -25,8 +25,14 @@ internal sealed class MemoryBudget(long heapBytes)
 
     public HeapShares Heap { get; } = new(heapBytes);
 
-    /// <summary>The memory for large HTTP responses and events while they are formatted and sent.</summary>
+    /// <summary>The memory for large HTTP responses while they are formatted and sent.</summary>
     public ResponseMemoryBudget HttpResponses { get; } = new(new HeapShares(heapBytes).ResponseBytes);
+
+    /// <summary>The same for large events. Stalled streams and slow downloads must not wait for each other.</summary>
+    public ResponseMemoryBudget HttpEvents { get; } = new(new HeapShares(heapBytes).ResponseBytes);
+
+    /// <summary>The single turn of the HTTP responses that contain several pages.</summary>
+    public ResponseMemoryBudget HttpListings { get; } = new(1);
 
     /// <summary>The memory for large results of WebSocket queries until they are serialized.</summary>
     public ResponseMemoryBudget WireResults { get; } = new(new HeapShares(heapBytes).ResponseBytes);

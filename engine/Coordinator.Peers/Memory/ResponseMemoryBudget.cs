@@ -19,6 +19,9 @@ internal sealed class ResponseMemoryBudget(long maxBytes)
     /// </summary>
     public Share Open() => new(this);
 
+    /// <summary>Returns the size to reserve for a result that is read again, and that might have grown.</summary>
+    public static int WithHeadroom(int bytes) => bytes + (bytes / 8);
+
     private bool TryTake(int bytes)
     {
         lock (_lock)

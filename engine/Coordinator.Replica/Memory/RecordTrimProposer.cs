@@ -13,7 +13,7 @@ namespace Coordinator.Replica.Memory;
 /// </summary>
 /// <remarks>
 /// A group can keep more past grants and failures than its even part of the share until the share is used up. Those
-/// records therefore take at most twice the share in a process. Job runs have another share of the same size.
+/// records therefore take at most twice the share in a process. Job runs have an even part of another share.
 /// </remarks>
 internal sealed class RecordTrimProposer(ReplicaContext replica, MemoryLimitChecker memory, LogTimeTracker time)
 {
@@ -34,21 +34,32 @@ internal sealed class RecordTrimProposer(ReplicaContext replica, MemoryLimitChec
         _proposed = (replica.Raft.Term, replica.Raft.LastIndex);
     }
 
-    /// <summary>A trim frees a quarter, so that it is rare.</summary>
     private TrimRecords? FindDueTrim(MemoryLimits limits)
     {
         long share = memory.FindSmallestHeap(limits).RecordBytes;
         long evenPart = share / limits.Account.Groups / Math.Max(1, limits.Account.LocalPeers);
+
+        // A trim frees a quarter, so that it is rare.
         if (replica.State.TrimmableBytes > evenPart && limits.Account.AllSettings.Records > share)
             return new TrimRecords { MaxBytes = evenPart / 4 * 3 };
 
-        if (replica.State.TrimmableRunBytes <= evenPart)
-            return null;
+        return replica.State.TrimmableRunBytes > evenPart ? ShortenJobHistory() : null;
+    }
 
-        int longest = 0;
+    /// <summary>Shortens the longest lists of past runs or outcomes by a quarter, whichever take more.</summary>
+    private TrimRecords ShortenJobHistory()
+    {
+        (long runBytes, long outcomeBytes, int runs, int outcomes) = (0, 0, 0, 0);
         foreach (Job job in replica.State.Jobs.ByName.All())
-            longest = Math.Max(longest, Math.Max(job.Past.Count, job.Outcomes.OldestFirst.Count));
+        {
+            runBytes += job.Trimmable.RunBytes;
+            outcomeBytes += job.Trimmable.OutcomeBytes;
+            runs = Math.Max(runs, job.Trimmable.RunBytes > 0 ? job.Past.Count : 0);
+            outcomes = Math.Max(outcomes, job.Outcomes.OldestFirst.Count);
+        }
 
-        return new TrimRecords { MaxBytes = long.MaxValue, RunsPerJob = (uint)(longest * 3 / 4) };
+        return runBytes >= outcomeBytes
+            ? new TrimRecords { MaxBytes = long.MaxValue, RunsPerJob = (uint)(runs * 3 / 4) }
+            : new TrimRecords { MaxBytes = long.MaxValue, OutcomesPerJob = (uint)(outcomes * 3 / 4) };
     }
 }

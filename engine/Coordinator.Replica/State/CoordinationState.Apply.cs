@@ -344,8 +344,8 @@ internal sealed partial class CoordinationState
             case Command.OperationOneofCase.TrimRecords:
                 Jobs.TrimFailures(command.TrimRecords.MaxBytes / 3, context);
                 Grants.Ended.TrimTo(command.TrimRecords.MaxBytes - Jobs.Failures.MemoryBytes);
-                if (command.TrimRecords.RunsPerJob > 0)
-                    Jobs.TrimRuns(command.TrimRecords.RunsPerJob);
+                if (command.TrimRecords is { RunsPerJob: > 0 } or { OutcomesPerJob: > 0 })
+                    Jobs.TrimHistory(command.TrimRecords);
 
                 return new ApplyResult(Nothing, 0);
             case Command.OperationOneofCase.ChangePeers:

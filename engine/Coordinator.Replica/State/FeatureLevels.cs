@@ -243,7 +243,7 @@ internal static class FeatureLevels
     /// <summary>The level from which an acquire request also waits for its own TTL after a recovery.</summary>
     internal const int RequestGracePeriods = 16;
 
-    /// <summary>The level from which a leader with little memory discards past grants, failures and runs early.</summary>
+    /// <summary>The level from which a leader with little memory discards old records early.</summary>
     internal const int TrimmedRecords = 16;
 
     /// <summary>

@@ -39,15 +39,15 @@ internal sealed class StateSizeEstimator
     private const int SessionObjects = 5;
 
     private long _objects;
-    private long _olderRunBytes;
+    private long _trimmableBytes;
 
     public long Bytes { get; private set; }
 
     /// <summary>The memory that a peer needs to hold these objects, and to replace them from a snapshot.</summary>
     public long MemoryBytes => (MemoryFactor * Bytes) + (ObjectBytes * _objects);
 
-    /// <summary>The part of <see cref="MemoryBytes"/> that <see cref="JobTable.TrimRuns"/> can free.</summary>
-    public long TrimmableRunBytes => MemoryFactor * _olderRunBytes;
+    /// <summary>The part of <see cref="MemoryBytes"/> that <see cref="JobHistoryTrimmer"/> can free.</summary>
+    public long TrimmableRunBytes => MemoryFactor * _trimmableBytes;
 
     /// <summary>Returns an upper estimate of what a command adds to <see cref="MemoryBytes"/>.</summary>
     /// <param name="objects">The number of grants, sessions or jobs that the command creates.</param>
@@ -82,10 +82,9 @@ internal sealed class StateSizeEstimator
         foreach (WaitingJobRun requested in job.Requested)
             bytes += RequestedRunBytes + requested.Due.CountRequestBytes();
 
-        (int All, int Older) runs = Sum(job.Past, static past => PastRunBytes + Of(past.Run.Instance) + Of(past.Message) + past.Run.Due.CountRequestBytes());
-        (int All, int Older) outcomes = Sum(job.Outcomes.OldestFirst, static one => RequestedRunBytes + one.Run.CountRequestBytes() + Of(one.Message));
+        (int All, int Trimmable) runs = SizeOfPast(job), outcomes = SizeOfOutcomes(job.Outcomes.OldestFirst);
         Count(job, bytes + runs.All + outcomes.All);
-        CountOlderRuns(job, runs.Older + outcomes.Older);
+        Count(job, new TrimmableJobHistory(runs.Trimmable, outcomes.Trimmable));
     }
 
     /// <summary>Updates the size estimate when a resource is added or removed.</summary>
@@ -100,7 +99,7 @@ internal sealed class StateSizeEstimator
     {
         Count(ended, 0);
         if (ended is Job job)
-            CountOlderRuns(job, 0);
+            Count(job, default(TrimmableJobHistory));
     }
 
     /// <summary>Updates the size estimate when request results are stored or removed.</summary>
@@ -114,24 +113,37 @@ internal sealed class StateSizeEstimator
         item.CountedBytes = bytes;
     }
 
-    private void CountOlderRuns(Job job, int bytes)
+    private void Count(Job job, TrimmableJobHistory trimmable)
     {
-        _olderRunBytes += bytes - job.CountedRunBytes;
-        job.CountedRunBytes = bytes;
+        _trimmableBytes += trimmable.Bytes - job.Trimmable.Bytes;
+        job.Trimmable = trimmable;
     }
 
-    /// <summary>Returns the size of all runs, and the size without the newest runs, which a job always keeps.</summary>
-    private static (int All, int Older) Sum<T>(IReadOnlyList<T> oldestFirst, Func<T, int> sizeOf)
+    private static (int All, int Trimmable) SizeOfPast(Job job)
     {
-        (int all, int older) = (0, 0);
-        for (int i = 0; i < oldestFirst.Count; i++)
+        (int all, int trimmable) = (0, 0);
+        var needed = JobHistoryTrimmer.NeededRuns.Of(job);
+        foreach (CompletedJobRun past in job.Past)
         {
-            all += sizeOf(oldestFirst[i]);
-            if (i < oldestFirst.Count - JobTable.MinRetainedRuns)
-                older = all;
+            int bytes = PastRunBytes + Of(past.Run.Instance) + Of(past.Message) + past.Run.Due.CountRequestBytes();
+            all += bytes;
+            trimmable += needed.Contains(past) ? 0 : bytes;
         }
 
-        return (all, older);
+        return (all, trimmable);
+    }
+
+    private static (int All, int Trimmable) SizeOfOutcomes(IReadOnlyList<RequestedRunOutcome> oldestFirst)
+    {
+        (int all, int trimmable) = (0, 0);
+        for (int i = 0; i < oldestFirst.Count; i++)
+        {
+            all += RequestedRunBytes + oldestFirst[i].Run.CountRequestBytes() + Of(oldestFirst[i].Message);
+            if (i < oldestFirst.Count - JobHistoryTrimmer.MinOutcomes)
+                trimmable = all;
+        }
+
+        return (all, trimmable);
     }
 
     private static int Of(Principal owner)

@@ -111,7 +111,7 @@ internal sealed class EventStreamServer(
     /// <summary>A large batch waits for memory, because one change reaches all streams at the same time.</summary>
     private async Task<bool> SendAsync(EventStream stream, WatchPage? page, IWatchEventFormatter formatter, CancellationToken abandoned)
     {
-        using ResponseMemoryBudget.Share room = options.Memory.HttpResponses.Open();
+        using ResponseMemoryBudget.Share room = options.Memory.HttpEvents.Open();
         if (page?.CalculateSize() > SmallBatchBytes)
             await room.ReserveAsync(SendingBytes, abandoned);
 

@@ -27,20 +27,36 @@ internal static class ResponseAdmission
     }
 
     /// <summary>Returns the store for a response that has no pages, and that can therefore have any size.</summary>
-    /// <remarks>The request must not wait for long, because a listing of several pages takes the whole share.</remarks>
+    /// <remarks>Such responses run one at a time as soon as they exceed a page.</remarks>
     public static GatewayRolloutStore StoreForListing(HttpContext context, ValidatingGateway gateway, Caller caller)
     {
         // The users of a store can list several prefixes at once. A budget of one unit is a fair lock.
-        ResponseMemoryBudget turns = new(1);
+        ResponseMemoryBudget reads = new(1);
+        bool runsAlone = false;
         return new(gateway, caller) { PageReader = ReadPageAsync };
 
         async Task<QueryResponse> ReadPageAsync(Query query, bool isCounted)
         {
-            using ResponseMemoryBudget.Share turn = turns.Open();
-            await turn.ReserveAsync(1, context.RequestAborted);
-            return await ReadAsync(
+            using ResponseMemoryBudget.Share read = reads.Open();
+            await read.ReserveAsync(1, context.RequestAborted);
+            if (!runsAlone)
+            {
+                if (await TryReadSinglePageAsync(query, isCounted) is { } page)
+                    return page;
+
+                await WaitToRunAloneAsync(context);
+                (runsAlone, isCounted) = (true, false);
+            }
+
+            return await gateway.QueryAsync(null, query, caller, context.RequestAborted, isCounted: isCounted);
+        }
+
+        async Task<QueryResponse?> TryReadSinglePageAsync(Query query, bool isCounted)
+        {
+            QueryResponse first = await ReadAsync(
                 context, isFirst => gateway.QueryAsync(null, query, caller, context.RequestAborted, isCounted: isCounted && isFirst),
-                page => page.More ? int.MaxValue : CostOf(page.CalculateSize(), JsonCopies));
+                page => page.More ? 0 : CostOf(page.CalculateSize(), JsonCopies));
+            return first.More ? null : first;
         }
     }
 
@@ -62,8 +78,18 @@ internal static class ResponseAdmission
 
             // A waiting request must not keep its result alive.
             response = null;
-            await ShareOf(context).ReserveAsync(bytes, context.RequestAborted);
+            await ShareOf(context).ReserveAsync(ResponseMemoryBudget.WithHeadroom(bytes), context.RequestAborted);
         }
+    }
+
+    private static Task WaitToRunAloneAsync(HttpContext context)
+    {
+        // Other responses must not wait for the earlier pages of a waiting request.
+        ShareOf(context).Dispose();
+
+        ResponseMemoryBudget.Share turn = ClientApiServiceResolver.OptionsOf(context).Memory.HttpListings.Open();
+        context.Response.RegisterForDispose(turn);
+        return turn.ReserveAsync(1, context.RequestAborted);
     }
 
     private static int CostOf(int size, int copies) => size <= SmallResultBytes ? 0 : copies * size;

@@ -123,7 +123,7 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
     public List<CompletedJobRun> Past { get; } = [];
 
     /// <summary>The job's part of <see cref="StateSizeEstimator.TrimmableRunBytes"/>. It is not replicated.</summary>
-    public int CountedRunBytes { get; set; }
+    public TrimmableJobHistory Trimmable { get; set; }
 
     /// <summary>The log time of the last successful run, or -1 if there was none.</summary>
     public long LastSuccessUs { get; set; } = -1;
@@ -178,17 +178,6 @@ internal sealed class Job(long id, string name) : ExpiringItem(id)
             Waiting = waiting;
         else
             Ledger.Dropped(waiting, Contracts.SkipReason.Missed);
-    }
-
-    /// <summary>Discards the oldest past runs beyond the given number.</summary>
-    public void TrimPast(int kept)
-    {
-        while (Past.Count > kept)
-        {
-            // Runs with an argument must not displace the last run that shows the health of the schedule.
-            bool keepsOldest = Past.FindLastIndex(other => !other.Run.Due.HasArgument) == 0;
-            Past.RemoveAt(keepsOldest ? 1 : 0);
-        }
     }
 
     public void DropWaiting(Contracts.SkipReason reason)

@@ -16,9 +16,6 @@ internal sealed partial class JobTable
 {
     public const int RetainedRuns = 20;
 
-    /// <summary>Even without memory, a job keeps its last run and the last run of its schedule.</summary>
-    public const int MinRetainedRuns = 2;
-
     private const string UnknownMessage = "It is unknown whether this run took place, because the cluster was restored or its database failed over.";
     private const long MaxClockSkewMs = 60_000;
     private const long FirstLossWaitUs = 10_000_000;
@@ -223,23 +220,26 @@ internal sealed partial class JobTable
             job.Run = run with { Token = token };
     }
 
+    /// <inheritdoc cref="JobHistoryTrimmer" path="/summary"/>
+    public void TrimHistory(TrimRecords limits)
+    {
+        foreach (Job job in ByName.All())
+        {
+            JobHistoryTrimmer.Trim(job, limits);
+            size.Count(job);
+        }
+    }
+
     public static void AddPast(Job job, CompletedJobRun past)
     {
         job.Outcomes.Record(past);
         job.Past.Add(past);
-        job.TrimPast(RetainedRuns);
-    }
+        if (job.Past.Count <= RetainedRuns)
+            return;
 
-    /// <summary>Discards the oldest runs and outcomes of each job that has more than the given number.</summary>
-    public void TrimRuns(uint runsPerJob)
-    {
-        int kept = (int)Math.Clamp(runsPerJob, MinRetainedRuns, int.MaxValue);
-        foreach (Job job in ByName.All())
-        {
-            job.TrimPast(kept);
-            job.Outcomes.Trim(kept);
-            size.Count(job);
-        }
+        // Runs with an argument must not displace the last run that shows the health of the schedule.
+        bool keepsOldest = job.Past.FindLastIndex(other => !other.Run.Due.HasArgument) == 0;
+        job.Past.RemoveAt(keepsOldest ? 1 : 0);
     }
 
     /// <summary>
