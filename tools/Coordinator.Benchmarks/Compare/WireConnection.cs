@@ -122,7 +122,6 @@ internal sealed class WireConnection : IAsyncDisposable
                 while (!part.EndOfMessage);
                 if (part.MessageType == WebSocketMessageType.Close)
                     throw new WebSocketException($"The silo closed the connection: {_socket.CloseStatusDescription}");
-                frames.Clear();
                 if (decoder.Decode(message.AsSpan(0, length), frames) is { } error)
                     throw new WebSocketException(error.Message);
                 foreach (ServerFrame frame in frames)
@@ -130,6 +129,7 @@ internal sealed class WireConnection : IAsyncDisposable
                     if (_open.TryRemove(frame.CorrelationId, out TaskCompletionSource<ServerFrame>? response))
                         response.SetResult(frame);
                 }
+                frames.Clear();
             }
         }
         catch (Exception e)

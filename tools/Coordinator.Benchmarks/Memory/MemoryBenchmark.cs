@@ -15,6 +15,11 @@ internal static class MemoryBenchmark
     private const string Application = "application";
     private const int RequiredConnections = 10_000;
 
+    private const int ServerUploads = 300;
+
+    /// <summary>An application's web server buffers 1 MiB of each upload before Coordinator can reject it.</summary>
+    private const int ApplicationUploads = 100;
+
     /// <summary>Only the past grants of several groups can exceed a heap.</summary>
     private const int GroupsForPastGrants = 16;
 
@@ -98,7 +103,7 @@ internal static class MemoryBenchmark
         await holder.Configuration.PutAsync("deleted", "yes");
 
         long startedAt = Stopwatch.GetTimestamp();
-        await using ResourceFiller filler = new(host.Address);
+        await using ResourceFiller filler = new(host.Address, host is ApplicationHost ? ApplicationUploads : ServerUploads);
         Task<FillResult[]> filling = filler.FillAsync(resource);
         TimeSpan longest = await RenewalLatencyProbe.MeasureUntilAsync(lease, filling);
         FillResult[] results = await filling;

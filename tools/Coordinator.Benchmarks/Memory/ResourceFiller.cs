@@ -12,7 +12,8 @@ using Google.Protobuf;
 namespace Coordinator.Benchmarks.Memory;
 
 /// <summary>Adds resources to a process until it rejects them. Connections stay open until disposal.</summary>
-internal sealed class ResourceFiller(string address) : IAsyncDisposable
+/// <param name="uploads">The number of large request bodies that are sent at the same time.</param>
+internal sealed class ResourceFiller(string address, int uploads) : IAsyncDisposable
 {
     public const string Connections = "connections";
     public const string OwnLocks = "own-locks";
@@ -85,7 +86,7 @@ internal sealed class ResourceFiller(string address) : IAsyncDisposable
             "values" => (16, PutValueAsync),
             "watches" => (100, Watches()),
             Connections => (20, _ => TryConnectAsync()),
-            _ => ((int, AddOne))(300, SendLargeBodyAsync),
+            _ => ((int, AddOne))(uploads, SendLargeBodyAsync),
         };
         return await RunAsync(resource, workers, add);
     }
