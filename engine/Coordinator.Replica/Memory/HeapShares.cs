@@ -50,7 +50,7 @@ internal readonly record struct HeapShares(long HeapBytes)
     public long RecordBytes => HeapBytes / 8;
 
     /// <summary>The total size of the large HTTP bodies that are read and executed at the same time.</summary>
-    public long LargeBodyBytes => HeapBytes / 48;
+    public long LargeBodyBytes => HeapBytes / 96;
 
     /// <summary>The size of a busy group's log after which a snapshot is due.</summary>
     public long LogBytes => HeapBytes / 48;
