@@ -20,7 +20,9 @@ internal static class JobHistoryTrimmer
             job.Past.RemoveAt(oldest);
     }
 
-    /// <summary>The due times of the last two runs, and of the last scheduled and the last plain run.</summary>
+    /// <summary>
+    /// The due times of the last two runs, of the last scheduled run, and of the last run without an argument.
+    /// </summary>
     public readonly record struct NeededRuns(long? Last, long? Previous, long? Scheduled, long? WithoutArgument)
     {
         public static NeededRuns Of(Job job)
@@ -37,8 +39,13 @@ internal static class JobHistoryTrimmer
             return needed;
         }
 
-        public bool Contains(CompletedJobRun past) =>
-            past.Run.Due.DueMs is var dueMs && (dueMs == Last || dueMs == Previous || dueMs == Scheduled || dueMs == WithoutArgument);
+        public bool Contains(CompletedJobRun past)
+        {
+            long dueMs = past.Run.Due.DueMs;
+            bool isRecent = dueMs == Last || dueMs == Previous;
+            bool showsHealthOfSchedule = dueMs == Scheduled || dueMs == WithoutArgument;
+            return isRecent || showsHealthOfSchedule;
+        }
     }
 }
 
