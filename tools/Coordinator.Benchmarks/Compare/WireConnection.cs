@@ -16,6 +16,7 @@ internal sealed class WireConnection : IAsyncDisposable
     private readonly SemaphoreSlim _sending = new(1);
     private readonly ConcurrentDictionary<long, TaskCompletionSource<ServerFrame>> _open = new();
     private readonly CancellationTokenSource _ended = new();
+    private readonly FrameDecoder<ServerFrame> _decoder = FrameDecoder.ForClient();
     private Task _receiving = Task.CompletedTask;
     private long _lastId;
 
@@ -72,6 +73,13 @@ internal sealed class WireConnection : IAsyncDisposable
         return await response.Task.WaitAsync(_ended.Token);
     }
 
+    /// <summary>Sends a query, and receives a large result without parsing it. No other request can be open.</summary>
+    public async Task<ErrorCode> QueryAndDiscardAsync(Query query)
+    {
+        _decoder.Filter ??= new LargeResultDiscarder(() => Complete(new ServerFrame { CorrelationId = _lastId, Query = new QueryResponse() }));
+        return (await RequestAsync(new ClientFrame { Query = query })).Query.Error;
+    }
+
     /// <summary>Executes a command.</summary>
     /// <exception cref="InvalidOperationException">The silo rejected the command.</exception>
     public async Task<CommandResult> ExecuteAsync(Command command)
@@ -105,7 +113,6 @@ internal sealed class WireConnection : IAsyncDisposable
 
     private async Task ReceiveAsync()
     {
-        FrameDecoder<ServerFrame> decoder = FrameDecoder.ForClient();
         byte[] message = new byte[Limits.MessageBytesMax];
         List<ServerFrame> frames = [];
         try
@@ -122,13 +129,10 @@ internal sealed class WireConnection : IAsyncDisposable
                 while (!part.EndOfMessage);
                 if (part.MessageType == WebSocketMessageType.Close)
                     throw new WebSocketException($"The silo closed the connection: {_socket.CloseStatusDescription}");
-                if (decoder.Decode(message.AsSpan(0, length), frames) is { } error)
+                if (_decoder.Decode(message.AsSpan(0, length), frames) is { } error)
                     throw new WebSocketException(error.Message);
                 foreach (ServerFrame frame in frames)
-                {
-                    if (_open.TryRemove(frame.CorrelationId, out TaskCompletionSource<ServerFrame>? response))
-                        response.SetResult(frame);
-                }
+                    Complete(frame);
                 frames.Clear();
             }
         }
@@ -137,5 +141,24 @@ internal sealed class WireConnection : IAsyncDisposable
             foreach (TaskCompletionSource<ServerFrame> response in _open.Values)
                 response.TrySetException(e);
         }
+    }
+
+    private void Complete(ServerFrame frame)
+    {
+        if (_open.TryRemove(frame.CorrelationId, out TaskCompletionSource<ServerFrame>? response))
+            response.SetResult(frame);
+    }
+
+    private sealed class LargeResultDiscarder(Action received) : ILargeFrameFilter
+    {
+        public bool Keeps(Fragment piece, out FramingError? error)
+        {
+            error = null;
+            if (piece.Last)
+                received();
+            return false;
+        }
+
+        public bool Keeps(ReadOnlySpan<byte> frame) => false;
     }
 }

@@ -143,14 +143,14 @@ internal sealed class ResourceFiller(string address, int uploads) : IAsyncDispos
     }
 
     /// <summary>Many clients list full pages at once, through each protocol. Every listing must succeed.</summary>
-    /// <remarks>With larger values, this process would read its 2,000 sockets too slowly to respond to pings.</remarks>
+    /// <remarks>If this process parsed the pages of its 2,000 sockets, it would respond too late to pings.</remarks>
     private async Task<FillResult> ListAsync()
     {
         const int Clients = 2_000;
         WireConnection writer = await ConnectAsync();
         AddOne hold = InSessions(writer, number => new AcquireLock { Name = $"listed/{number}", Label = Padding[..32] });
         for (int number = 0; number < Limits.PageItemsMax; number++)
-            await Task.WhenAll(hold(number), ExecuteAsync(writer, new() { PutConfig = new() { Key = $"listed/{number}", Value = RandomBytes(300) } }));
+            await Task.WhenAll(hold(number), ExecuteAsync(writer, new() { PutConfig = new() { Key = $"listed/{number}", Value = RandomBytes(1000) } }));
 
         List<WireConnection> readers = [];
         while (readers.Count < Clients)
@@ -158,8 +158,8 @@ internal sealed class ResourceFiller(string address, int uploads) : IAsyncDispos
 
         await ListAllAsync(reader => SendAsync(HttpMethod.Get, "config?prefix=listed/"));
         await ListAllAsync(reader => SendAsync(HttpMethod.Get, "locks?prefix=listed/&consistency=serializable"));
-        await ListAllAsync(reader => QueryAsync(reader, new() { ListConfig = new() { Prefix = "listed/" } }));
-        await ListAllAsync(reader => QueryAsync(reader, new() { ListLocks = new() { Prefix = "listed/" }, Serializable = true }));
+        await ListAllAsync(reader => reader.QueryAndDiscardAsync(new() { ListConfig = new() { Prefix = "listed/" } }));
+        await ListAllAsync(reader => reader.QueryAndDiscardAsync(new() { ListLocks = new() { Prefix = "listed/" }, Serializable = true }));
         return new FillResult(Listings, 4 * Clients, "no rejection");
 
         async Task ListAllAsync(Func<WireConnection, Task<ErrorCode>> list)
@@ -167,8 +167,6 @@ internal sealed class ResourceFiller(string address, int uploads) : IAsyncDispos
             if ((await Task.WhenAll(readers.Select(list))).FirstOrDefault(code => code != ErrorCode.Ok) is not ErrorCode.Ok and var error)
                 throw new InvalidOperationException($"A listing failed with {error}.");
         }
-
-        static async Task<ErrorCode> QueryAsync(WireConnection reader, Query query) => (await reader.RequestAsync(new() { Query = query })).Query.Error;
     }
 
     private static AddOne InSessions(WireConnection wire, Func<long, AcquireLock> acquireOf)
