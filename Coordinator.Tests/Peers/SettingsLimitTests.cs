@@ -1,4 +1,5 @@
 using Coordinator.Contracts;
+using Coordinator.Peers.Memory;
 using Coordinator.Replica;
 using Coordinator.Server.Hosts;
 using Coordinator.Tests.Client;
@@ -31,10 +32,10 @@ public sealed class SettingsLimitTests(PostgresServer server) : EmbeddedGroupSce
     {
         FakeTimeProvider time = new();
         using RecordedLog log = new();
-        await using ConfigurationSizeMonitor monitor = new([Gateway], time, log);
+        await using CapacityMonitor monitor = new([Gateway], MemoryBudget.OfProcess, time, log);
         for (int i = 0; i < 9; i++)
         {
-            Assert.Empty(ConfigurationSizeMonitor.FindNearlyFull([Gateway]));
+            Assert.Empty(CapacityMonitor.FindNearlyFull([Gateway]));
             await DoneAsync(() => PutLargeAsync($"a/{i}"));
         }
 

@@ -6,6 +6,8 @@ using Coordinator.Replica;
 using Coordinator.Replica.Memory;
 using Coordinator.Replica.Messages;
 using Coordinator.Replica.State;
+using Coordinator.Server.Hosts;
+using Coordinator.Tests.Client;
 using Google.Protobuf;
 using Microsoft.Extensions.Time.Testing;
 
@@ -173,6 +175,35 @@ public sealed class MemoryLimitTests
 
         Assert.All(Enumerable.Range(0, 3), i => Assert.Equal(ErrorCode.Ok, Do(new() { SessionId = session, ReleaseLock = new() { Name = NameOf(i) } })));
         Assert.Equal(ErrorCode.Ok, Do(Acquire(session, number)));
+    }
+
+    [Fact]
+    public void A_long_reason_for_a_release_request_needs_room_for_each_holder()
+    {
+        for (int i = 0; i < 100; i++)
+            Assert.Equal(ErrorCode.Ok, Do(new() { SessionId = CreateSession(), AcquireLock = new() { Name = "shared", Shared = true } }));
+        long token = _peer.Completed[0].Response.Result.Token;
+        LeaveRoom(MemoryPriority.Essential, 100_000);
+
+        Assert.Equal(ErrorCode.ConfigurationFull, Do(new() { RequestRelease = new() { Name = "shared", Reason = NameOf(0) } }));
+        Assert.Equal(ErrorCode.Ok, Do(new() { RequestRelease = new() { Name = "shared", Reason = NameOf(0), Token = token } }));
+
+        LeaveRoom(MemoryPriority.Essential, -1);
+        Assert.Equal(ErrorCode.Ok, Do(new() { RequestRelease = new() { Name = "shared", Reason = "deployment" } }));
+    }
+
+    [Fact]
+    public async Task A_nearly_full_budget_causes_a_warning()
+    {
+        FakeTimeProvider time = new();
+        using RecordedLog log = new();
+        await using CapacityMonitor monitor = new([], _budget, time, log);
+        LeaveRoom(MemoryPriority.Data, _budget.Heap.CeilingOf(MemoryPriority.Data) / 10);
+
+        time.Advance(TimeSpan.FromMinutes(1));
+        await TestWaits.UntilAsync(() => !log.Lines.IsEmpty);
+
+        Assert.Equal(1070, Assert.Single(log.Lines).Id);
     }
 
     [Theory]

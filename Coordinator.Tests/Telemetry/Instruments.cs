@@ -7,6 +7,7 @@ using Coordinator.Api.Telemetry;
 using Coordinator.Client.Telemetry;
 using Coordinator.Hosting.Jobs;
 using Coordinator.Hosting.Partitions;
+using Coordinator.Peers.Memory;
 using Coordinator.Peers.Telemetry;
 using Coordinator.Silo.Hosting.Monitoring;
 using Coordinator.Silo.Telemetry;
@@ -44,7 +45,7 @@ internal static class Instruments
         RuntimeHelpers.RunClassConstructor(typeof(ClientMetrics).TypeHandle);
         RuntimeHelpers.RunClassConstructor(typeof(JobTelemetry).TypeHandle);
         RuntimeHelpers.RunClassConstructor(typeof(PartitionTelemetry).TypeHandle);
-        using GroupGauges groups = new([], TimeProvider.System);
+        using GroupGauges groups = new([], MemoryBudget.OfProcess, TimeProvider.System);
         using ClusterHealthGauge health = new([], new());
         SiloWarningMonitor monitor = new([], null, new SiloWarnings(), NullLogger.Instance, TimeProvider.System);
         using SiloGauges silo = new(new Dictionary<string, string>(), monitor, null);

@@ -125,6 +125,12 @@ groups:
         annotations:
           summary: "The configuration of group {{ $labels.coordinator_group }} has grown to {{ $value }}% of its limit"
 
+      - alert: CoordinatorMemoryNearlyFull
+        expr: coordinator_memory_used >= 80
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value }}% of its memory budget"
+
       - alert: CoordinatorClocksDiffer
         expr: abs(coordinator_silo_clock_offset_seconds) >= 1 or abs(coordinator_database_clock_offset_seconds) >= 1
         for: 5m

@@ -1,6 +1,7 @@
 using Coordinator.Api.Access.LocalUsers;
 using Coordinator.Api.Http;
 using Coordinator.Contracts;
+using Coordinator.Peers.Memory;
 using Coordinator.Replica.State.Locks;
 using Coordinator.Server.Hosts;
 using Coordinator.Server.Instances;
@@ -114,6 +115,7 @@ internal sealed class SiloWarningMonitor(
         CheckGracePeriod(found);
         CheckClocks(found);
         CheckDatabase(found);
+        CheckMemory(found);
         CheckConfigurations(found);
         CheckWaits(found);
         if (Backups is { IsOverdue: true } backups)
@@ -265,10 +267,16 @@ internal sealed class SiloWarningMonitor(
         _hasClockSkew = areApart;
     }
 
+    private static void CheckMemory(List<SiloWarning> found)
+    {
+        if (MemoryBudget.OfProcess is { UsedPercent: >= CapacityMonitor.NearlyFullPercent and var percent, Heap.HeapBytes: var heapBytes })
+            found.Add(Warning("MemoryNearlyFull", $"This server uses {percent}% of the memory budget of its {heapBytes >> 20} MiB heap."));
+    }
+
     // Check only the groups that this silo leads, so that each group is reported once.
     private void CheckConfigurations(List<SiloWarning> found)
     {
-        foreach ((int group, long bytes, long limit) in ConfigurationSizeMonitor.FindNearlyFull(Host?.Groups ?? []))
+        foreach ((int group, long bytes, long limit) in CapacityMonitor.FindNearlyFull(Host?.Groups ?? []))
             found.Add(Warning("ConfigurationNearlyFull", $"The configuration of group {group} uses {bytes >> 20} MiB of its {limit >> 20} MiB limit."));
     }
 

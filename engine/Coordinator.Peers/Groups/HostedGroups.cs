@@ -49,7 +49,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
     {
         _groups = [.. groups];
         Gateways = [.. _groups.Select(group => group.Gateway)];
-        _gauges = new GroupGauges(_groups, time);
+        _gauges = new GroupGauges(_groups, Memory.Budget, time);
     }
 
     /// <summary>Starts the loop that performs membership changes and logs quorum loss.</summary>

@@ -40,6 +40,9 @@ internal sealed class MemoryBudget(long heapBytes)
     /// <summary>The charges for the state, and for everything else that lasts longer than a request.</summary>
     public long UsedBytes => Volatile.Read(ref _stateBytes) + Volatile.Read(ref _lastingBytes);
 
+    /// <summary>The use of the budget. New keys, locks and leases are rejected from 100.</summary>
+    public long UsedPercent => 100 * UsedBytes / Heap.CeilingOf(MemoryPriority.Data);
+
     /// <summary>
     /// Whether the process has served the client of an application that hosts Coordinator. The handles of that client
     /// share a heap with the state, now or after a takeover.

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using Coordinator.Peers.Groups;
+using Coordinator.Peers.Memory;
 using Coordinator.Peers.Storage.Health;
 using Coordinator.Raft;
 using Coordinator.Replica;
@@ -18,7 +19,7 @@ internal sealed class GroupGauges : IDisposable
     private readonly Meter _meter = new(WriteLatencyMetrics.MeterName);
     private readonly IReadOnlyList<HostedGroup> _groups;
 
-    public GroupGauges(IReadOnlyList<HostedGroup> groups, TimeProvider time)
+    public GroupGauges(IReadOnlyList<HostedGroup> groups, MemoryBudget memory, TimeProvider time)
     {
         _groups = groups;
         OfPeers("coordinator.peer.running", "{peer}", "1 if the peer participates in its group, or 0 if it is comparing, suspended, quarantined or stopped.",
@@ -59,6 +60,8 @@ internal sealed class GroupGauges : IDisposable
             (_, leader) => leader.ConfigurationBytes);
         OfLeaders("coordinator.group.configuration.used", "{percent}", "The size of the configuration as a percentage of its nearest limit.",
             group => group.Gateway.Leader() is { } leader ? ConfigurationUsage.Of(leader).Percent : null);
+        _meter.CreateObservableGauge("coordinator.memory.used", () => memory.UsedPercent, "{percent}",
+            "The use of this process's memory budget. At 100, new keys, locks and leases are rejected.");
 
         OfDatabase("coordinator.database.usable", "{database}", "1 if this server's databases passed their last health check, otherwise 0.",
             health => health is { Available: true, Refusals.Count: 0 } ? 1 : 0);

@@ -54,7 +54,7 @@ internal sealed class MemoryLimitChecker(ReplicaContext replica, PeerContactTrac
     /// <summary>Returns the error for a command, or reserves its memory and returns <see langword="null"/>.</summary>
     public (ErrorCode Code, string Message)? Admit(CommandTicket ticket)
     {
-        if (replica.Options.Memory is not { } limits || MemoryDemand.Of(ticket.Command, ticket.Payload.Length) is not { } demand)
+        if (replica.Options.Memory is not { } limits || MemoryDemand.Of(ticket.Command, ticket.Payload.Length, replica.State) is not { } demand)
             return null;
         if (IsGuaranteedSession(ticket.Command, limits))
             return Reserve(ticket, demand, growth: 0, limits);

@@ -13,7 +13,7 @@ internal sealed class GroupMaintenance(
 {
     private readonly AbandonedSessionExpirer _sessions = new(groups, clusterId, sessionLog ?? log);
     private readonly SecretPrefixRecorder _secrets = new(groups, clusterId, options, log);
-    private readonly ConfigurationSizeMonitor _sizes = new(groups, TimeProvider.System, log);
+    private readonly CapacityMonitor _capacity = new(groups, options.Memory, TimeProvider.System, log);
     private readonly ClusterHealthGauge _health = new(groups, options);
 
     public async ValueTask DisposeAsync()
@@ -21,6 +21,6 @@ internal sealed class GroupMaintenance(
         _health.Dispose();
         await _sessions.DisposeAsync();
         await _secrets.DisposeAsync();
-        await _sizes.DisposeAsync();
+        await _capacity.DisposeAsync();
     }
 }
