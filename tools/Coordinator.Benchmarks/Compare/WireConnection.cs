@@ -36,9 +36,7 @@ internal sealed class WireConnection : IAsyncDisposable
         {
             if (token is not null)
                 connection._socket.Options.SetRequestHeader("Authorization", $"Bearer {token}");
-            UriBuilder uri = new(address) { Scheme = Uri.UriSchemeWs };
-            uri.Path = $"{uri.Path.TrimEnd('/')}/v1/connect";
-            await connection._socket.ConnectAsync(uri.Uri, cancellationToken);
+            await connection._socket.ConnectAsync(UriOf(address), cancellationToken);
             connection._receiving = connection.ReceiveAsync();
             ServerFrame welcome = await connection.RequestAsync(new ClientFrame
             {
@@ -53,14 +51,27 @@ internal sealed class WireConnection : IAsyncDisposable
         }
     }
 
+    public static Uri UriOf(string address)
+    {
+        UriBuilder uri = new(address) { Scheme = Uri.UriSchemeWs };
+        uri.Path = $"{uri.Path.TrimEnd('/')}/v1/connect";
+        return uri.Uri;
+    }
+
+    public static byte[] MessageOf(ClientFrame frame)
+    {
+        byte[] message = new byte[FrameLimits.HeaderBytes + frame.CalculateSize()];
+        BinaryPrimitives.WriteInt32LittleEndian(message, message.Length - FrameLimits.HeaderBytes);
+        frame.WriteTo(message.AsSpan(FrameLimits.HeaderBytes));
+        return message;
+    }
+
     public async Task<ServerFrame> RequestAsync(ClientFrame frame)
     {
         frame.CorrelationId = Interlocked.Increment(ref _lastId);
         TaskCompletionSource<ServerFrame> response = new(TaskCreationOptions.RunContinuationsAsynchronously);
         _open[frame.CorrelationId] = response;
-        byte[] message = new byte[FrameLimits.HeaderBytes + frame.CalculateSize()];
-        BinaryPrimitives.WriteInt32LittleEndian(message, message.Length - FrameLimits.HeaderBytes);
-        frame.WriteTo(message.AsSpan(FrameLimits.HeaderBytes));
+        byte[] message = MessageOf(frame);
         await _sending.WaitAsync();
         try
         {

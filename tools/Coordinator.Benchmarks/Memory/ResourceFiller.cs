@@ -20,6 +20,7 @@ internal sealed class ResourceFiller(string address, int uploads) : IAsyncDispos
     public const string PastGrants = "past-grants";
 
     private const string Listings = "listings";
+    private const string Stalled = "stalled";
     private const string Mixed = "mixed";
     private const int PerSession = 1000;
     private const int ValueBytes = 1000 * 1024;
@@ -46,10 +47,13 @@ internal sealed class ResourceFiller(string address, int uploads) : IAsyncDispos
     private delegate Task<ErrorCode> AddOne(long number);
 
     public static IReadOnlyList<string> Resources { get; } =
-        ["locks", "long-names", "leases", "sessions", "waits", "keys", "values", "watches", Connections, "bodies", Listings, OwnLocks, PastGrants, Mixed];
+    [
+        "locks", "long-names", "leases", "sessions", "waits", "keys", "values", "watches", Connections, "bodies", Listings, Stalled, OwnLocks, PastGrants,
+        Mixed,
+    ];
 
     public async Task<FillResult[]> FillAsync(string resource) => resource == Mixed
-        ? await Task.WhenAll(Resources.Except([Mixed, Listings, OwnLocks, PastGrants]).Select(FillAndPrintAsync))
+        ? await Task.WhenAll(Resources.Except([Mixed, Listings, Stalled, OwnLocks, PastGrants]).Select(FillAndPrintAsync))
         : [await FillAndPrintAsync(resource)];
 
     public async ValueTask DisposeAsync()
@@ -73,6 +77,8 @@ internal sealed class ResourceFiller(string address, int uploads) : IAsyncDispos
             return await FillPastGrantsAsync();
         if (resource == Listings)
             return await ListAsync();
+        if (resource == Stalled)
+            return await ReplaceUnsentValuesAsync();
 
         WireConnection wire = await ConnectAsync();
         (int workers, AddOne add) = resource switch
@@ -166,6 +172,40 @@ internal sealed class ResourceFiller(string address, int uploads) : IAsyncDispos
         {
             if ((await Task.WhenAll(readers.Select(list))).FirstOrDefault(code => code != ErrorCode.Ok) is not ErrorCode.Ok and var error)
                 throw new InvalidOperationException($"A listing failed with {error}.");
+        }
+    }
+
+    /// <summary>Replaces large values while their events and transaction results wait for stalled clients.</summary>
+    private async Task<FillResult> ReplaceUnsentValuesAsync()
+    {
+        const int Values = 500, Downloads = 24;
+        using StalledReaders stalled = new(address);
+        for (int number = 0; number < Values; number++)
+        {
+            await stalled.GetAsync($"config?watch=true&key=stalled/{number}");
+            await stalled.WatchAsync($"stalled/{number}");
+        }
+
+        await PutAsync("downloaded");
+        List<Task> waiting = [.. Enumerable.Range(0, Downloads).Select(_ => stalled.GetAsync("config?prefix=downloaded"))];
+        for (int number = 0; number < Values; number++)
+        {
+            await PutAsync($"stalled/{number}");
+            waiting.Add(RequireAsync(SendAsync(HttpMethod.Post, "txn", TransactionOf($$"""{"get":"stalled/{{number}}"}"""))));
+            await Task.WhenAny(waiting[^1], Task.Delay(10));
+            await RequireAsync(SendAsync(HttpMethod.Delete, $"config/stalled/{number}"));
+        }
+
+        await Task.WhenAll(waiting);
+        return new FillResult(Stalled, Values, "no rejection");
+
+        Task PutAsync(string key) =>
+            RequireAsync(SendAsync(HttpMethod.Put, $"config/{key}", RandomNumberGenerator.GetBytes(ValueBytes), "application/octet-stream"));
+
+        static async Task RequireAsync(Task<ErrorCode> request)
+        {
+            if (await request is not ErrorCode.Ok and var error)
+                throw new InvalidOperationException($"A request failed with {error}.");
         }
     }
 
