@@ -91,6 +91,7 @@ public partial class CoordinatorJobs
     /// <exception cref="CoordinatorException">
     /// The request was rejected. The code is <see cref="ErrorCode.RunNotDue"/> if the time is in the future,
     /// <see cref="ErrorCode.JobDisabled"/> if all instances have disabled the job,
+    /// <see cref="ErrorCode.RunNotFound"/> if the job no longer retains the argument of a requested run,
     /// <see cref="ErrorCode.RunAlreadyStarted"/> if the run for that time is in progress, and
     /// <see cref="ErrorCode.TooManyWaiters"/> if 50 requested runs are waiting.
     /// </exception>

@@ -90,6 +90,26 @@ public sealed class JobRunRequestTests
     }
 
     [Fact]
+    public void A_rerun_is_rejected_after_its_argument_was_discarded()
+    {
+        JobGroup jobs = new();
+        jobs.Follow();
+        List<long> dueTimes = [];
+        for (int i = 0; i < 3; i++)
+        {
+            dueTimes.Add(Read(jobs, Request(jobs, "orders").Token)!.DueUnixMs);
+            jobs.Cancel();
+            jobs.NowMs += 1000;
+        }
+
+        jobs.Log.Apply(new Command { TrimRecords = new() { MaxBytes = long.MaxValue, OutcomesPerJob = 2 } });
+
+        StateGroup.IsRejected(jobs.Copy().Rerun(dueTimes[0]), ErrorCode.RunNotFound);
+        Assert.Equal(ErrorCode.Ok, jobs.Rerun(dueTimes[1]).Result.Error);
+        Assert.Equal(ErrorCode.Ok, jobs.Rerun((dueTimes[0] / 60_000 * 60_000) - 60_000).Result.Error);
+    }
+
+    [Fact]
     public void Successful_runs_with_an_argument_do_not_hide_a_failed_scheduled_run()
     {
         JobGroup jobs = new();

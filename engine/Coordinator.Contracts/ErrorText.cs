@@ -67,7 +67,7 @@ internal static class ErrorText
         ErrorCode.JobNotFound => "The job does not exist. It was never registered, or it was removed.",
         ErrorCode.JobInUse => "The job is running, or running instances define it and would register it again.",
         ErrorCode.RunNotFound =>
-            $"The job has no requested run with this ID. A job retains the outcomes of at most its last {JobRules.RetainedOutcomes} requests.",
+            $"The requested run is unknown. A job retains its last {JobRules.RetainedOutcomes} requests and their arguments, or fewer if memory is low.",
         ErrorCode.JobDisabled => "All instances have disabled the job. Set its Enabled option to true, and then request the run again.",
         ErrorCode.JobPaused => "The job is paused.",
         ErrorCode.RunNotDue => "The run is not due yet according to the leader's clock, or its retry delay has not elapsed.",

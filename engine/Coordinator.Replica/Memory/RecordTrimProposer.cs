@@ -46,19 +46,17 @@ internal sealed class RecordTrimProposer(ReplicaContext replica, MemoryLimitChec
         return replica.State.TrimmableRunBytes > evenPart ? ShortenJobHistory() : null;
     }
 
-    /// <summary>Shortens the longest lists of past runs or outcomes by a quarter, whichever take more.</summary>
+    /// <summary>Shortens the longest lists by a quarter. Outcomes go last, because callers wait for them.</summary>
     private TrimRecords ShortenJobHistory()
     {
-        (long runBytes, long outcomeBytes, int runs, int outcomes) = (0, 0, 0, 0);
+        (int runs, int outcomes) = (0, 0);
         foreach (Job job in replica.State.Jobs.ByName.All())
         {
-            runBytes += job.Trimmable.RunBytes;
-            outcomeBytes += job.Trimmable.OutcomeBytes;
             runs = Math.Max(runs, job.Trimmable.RunBytes > 0 ? job.Past.Count : 0);
             outcomes = Math.Max(outcomes, job.Outcomes.OldestFirst.Count);
         }
 
-        return runBytes >= outcomeBytes
+        return runs > 0
             ? new TrimRecords { MaxBytes = long.MaxValue, RunsPerJob = (uint)(runs * 3 / 4) }
             : new TrimRecords { MaxBytes = long.MaxValue, OutcomesPerJob = (uint)(outcomes * 3 / 4) };
     }

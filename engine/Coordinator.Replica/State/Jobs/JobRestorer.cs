@@ -55,6 +55,7 @@ internal static class JobRestorer
         job.Replaced.AddRange(before.Replaced);
         job.Canceled.AddRange(before.Canceled);
         job.Past.AddRange(before.Past);
+        job.Outcomes.DiscardedArgumentMs = before.Outcomes.DiscardedArgumentMs;
         foreach (RequestedRunOutcome outcome in before.Outcomes.OldestFirst)
             job.Outcomes.Record(outcome);
         if (before.Run is { } run)

@@ -69,6 +69,9 @@ internal static class ManualRunQueue
         CompletedJobRun? last = job.Past.FindLast(past => past.Run.Due.DueMs == dueMs) ?? failures.Find(job.Name, dueMs)?.Past;
         JobRunAttempt? earlier = last?.Run.Due ?? job.Outcomes.FindDueAt(dueMs)?.Run;
         JobRunAttempt? same = waiting?.Due ?? earlier;
+        if (same is null && MightHaveHadArgument(job, dueMs))
+            return ErrorCode.RunNotFound;
+
         int attempt = waiting?.Due.Attempt ?? (earlier?.Attempt ?? 0) + 1;
         // The rerun can be canceled, and a scheduled run that never reached an instance would then leave no record.
         if (context.Level >= FeatureLevels.JobCancellation)
@@ -76,6 +79,9 @@ internal static class ManualRunQueue
         Replace(job, new JobRunAttempt(dueMs, attempt, JobRunKind.Rerun, RunId: same?.RunId ?? 0, Argument: same?.Argument ?? ""), context.LogTimeUs);
         return ErrorCode.Ok;
     }
+
+    /// <summary>Without its argument, a run for one item would become a run for all items.</summary>
+    private static bool MightHaveHadArgument(Job job, long dueMs) => dueMs <= job.Outcomes.DiscardedArgumentMs && dueMs % ScheduleResolutionMs != 0;
 
     /// <summary>
     /// Returns the first time that identifies no other run. Failures, reruns and cancellations name a run by that time.

@@ -13,6 +13,9 @@ internal sealed class RequestedRunOutcomes
 
     public IReadOnlyList<RequestedRunOutcome> OldestFirst => _outcomes;
 
+    /// <summary>The latest due time of a discarded outcome that had an argument, or 0.</summary>
+    public long DiscardedArgumentMs { get; set; }
+
     public RequestedRunOutcome? Find(long runId) => _outcomes.Find(outcome => outcome.Run.RunId == runId);
 
     public RequestedRunOutcome? FindDueAt(long dueMs) => _outcomes.FindLast(outcome => outcome.Run.DueMs == dueMs);
@@ -38,7 +41,14 @@ internal sealed class RequestedRunOutcomes
     }
 
     /// <summary>Discards the oldest outcomes beyond the given number.</summary>
-    public void Trim(int kept) => _outcomes.RemoveRange(0, Math.Max(0, _outcomes.Count - kept));
+    public void Trim(int kept)
+    {
+        for (; _outcomes.Count > kept; _outcomes.RemoveAt(0))
+        {
+            if (_outcomes[0].Run is { HasArgument: true } run)
+                DiscardedArgumentMs = Math.Max(DiscardedArgumentMs, run.DueMs);
+        }
+    }
 
     private static RequestedRunStage StageOf(RunOutcome outcome) => outcome switch
     {

@@ -180,6 +180,7 @@ internal static class JobSnapshotSection
 
     private static void Write(RequestedRunOutcomes outcomes, SnapshotWriter writer)
     {
+        writer.Int64(outcomes.DiscardedArgumentMs);
         writer.Int32(outcomes.OldestFirst.Count);
         foreach (RequestedRunOutcome outcome in outcomes.OldestFirst)
         {
@@ -308,6 +309,7 @@ internal static class JobSnapshotSection
 
     private static void ReadOutcomes(CoordinationState state, SnapshotReader reader, RequestedRunOutcomes outcomes)
     {
+        outcomes.DiscardedArgumentMs = ReadTime(reader, "the due time of a job's last discarded argument");
         int count = reader.Count("a job's number of outcomes", JobRules.RetainedOutcomes);
         for (int i = 0; i < count; i++)
         {

@@ -41,7 +41,7 @@ internal static class JobOpenApiOperations
 
     public static readonly OpenApiRouteDescription Rerun = new(
         "rerunJob", "Requests a run for a past time.", Json<JobResultJson>(["requested"]), [DueAt, .. OptionalSession],
-        JobNotFound, JobDisabled, RunNotDue, RunAlreadyStarted, TooManyWaiters);
+        JobNotFound, RunNotFound, JobDisabled, RunNotDue, RunAlreadyStarted, TooManyWaiters);
 
     public static readonly OpenApiRouteDescription Stop = new(
         "stopJobRun", "Requests that the current run stop.", Json<JobResultJson>(["requested"]),
