@@ -14,6 +14,8 @@ namespace Coordinator.Tests.Server;
 /// <summary>Tests how connections, watches and requests draw on the memory budget.</summary>
 public sealed class MemoryBudgetTests : IAsyncLifetime
 {
+    private const int LargeBytes = 500_000;
+
     private readonly MemoryBudget _budget = new(384 << 20);
     private HttpTestSilo _silo = null!;
 
@@ -78,7 +80,7 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
     public async Task A_large_response_waits_for_room_and_a_small_one_overtakes_it()
     {
         using WireTestClient client = await _silo.ConnectAsync();
-        await client.RequestAsync(Put(1, bytes: 100_000));
+        await client.RequestAsync(Put(1, bytes: LargeBytes));
         Assert.True(_budget.TryChargeResponse(_budget.Heap.ResponseBytes));
         await client.SendAsync(Get(2, "a"));
         for (int id = 3; id < 20; id++)
@@ -97,15 +99,16 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
     [InlineData("POST", "/v1/txn", """{"then":[{"get":"a"}]}""")]
     public async Task A_large_HTTP_response_waits_for_room_and_a_small_one_overtakes_it(string method, string path, string? body)
     {
-        string value = new('x', 100_000);
+        string value = new('x', LargeBytes);
         await _silo.SendAsync("PUT", "/v1/config/a", value);
+        await _silo.SendAsync("PUT", "/v1/config/b", value[..50_000]);
         CommandResult read = new() { Outcome = Outcome.Done, Operations = { new ConfigOperationResult { Entry = ScriptedWatches.Put("a", 1, value).Entry } } };
         _silo.Group.Executing = (_, _) => Task.FromResult(new CommandResponse { Result = read });
         using ResponseMemoryBudget.Share others = _budget.HttpResponses.Open();
-        Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes - 1));
+        Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes - LargeBytes + 1));
 
         Task<HttpReply> large = _silo.SendAsync(method, path, body);
-        await UntilAsync(() => large.IsCompleted || HasWaiter(_budget.HttpResponses));
+        await UntilAsync(() => large.IsCompleted || HasWaiter(_budget.HttpResponses, LargeBytes - 1));
 
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/v1/config?prefix=b")).Status);
         Assert.False(large.IsCompleted);
@@ -133,22 +136,86 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
         await UntilAsync(() => other.TryReserve(1));
     }
 
-    [Fact]
-    public async Task A_large_event_waits_for_room()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_large_event_without_room_is_discarded_and_read_again_and_a_smaller_one_does_not_wait(bool usesHttp)
     {
-        string value = new('x', 100_000);
-        ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
-        using ResponseMemoryBudget.Share others = _budget.HttpEvents.Open();
-        Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes - 1));
-        using EventReader reader = await EventReader.OpenAsync(_silo.Client, "/v1/config?watch=true");
-        Assert.Equal("6", (await reader.NextAsync())!.Id);
+        string value = new('x', LargeBytes);
+        ScriptedWatches watches = new(_silo.Group);
+        using ResponseMemoryBudget.Share others = _budget.Events.Open();
+        Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes));
+        using WireTestClient client = await _silo.ConnectAsync();
+        Task<EventReader?> opening = OpenAsync();
+        await UntilAsync(() => watches.Opened == 1);
+        watches.Write(ScriptedWatches.Page(7, ScriptedWatches.Put("a", 6, value[..50_000])));
+        using EventReader? reader = await opening;
+        Assert.Contains(value[..50_000], await NextAsync(), StringComparison.Ordinal);
 
         watches.Write(ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7, value)));
-        await UntilAsync(() => HasWaiter(_budget.HttpEvents));
+        await UntilAsync(() => watches.Open == 0);
         others.Dispose();
+        await UntilAsync(() => watches.Opened == 2);
+        watches.Write(ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7, value)), watch: 1);
 
-        Assert.Contains(value, (await reader.NextAsync())!.Data, StringComparison.Ordinal);
+        Assert.Equal(7, _silo.Group.Watched.Last().Config.FromRevision);
+        Assert.Contains(value, await NextAsync(), StringComparison.Ordinal);
         await UntilAsync(() => others.TryReserve((int)_budget.Heap.ResponseBytes));
+
+        async Task<EventReader?> OpenAsync()
+        {
+            if (usesHttp)
+                return await EventReader.OpenAsync(_silo.Client, "/v1/config?watch=true");
+
+            await client.SendAsync(new ClientFrame { CorrelationId = 1, Watch = new() { Config = new() { Key = "a" } } });
+            return null;
+        }
+
+        async Task<string> NextAsync()
+        {
+            if (reader is null)
+                return (await client.ReceiveAsync())!.WatchPage.Events[0].Entry.Value.ToStringUtf8();
+
+            string data = (await reader.NextAsync())!.Data;
+            return data.Contains("events", StringComparison.Ordinal) ? data : await NextAsync();
+        }
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_transaction_that_reads_does_not_run_while_earlier_results_fill_their_share(bool usesHttp)
+    {
+        int executed = 0;
+        ConfigEntry entry = ScriptedWatches.Put("a", 1, new string('x', LargeBytes)).Entry;
+        CommandResult read = new() { Outcome = Outcome.Done, Operations = { new ConfigOperationResult { Entry = entry } } };
+        Transaction get = new() { Then = { new ConfigOperation { Get = new() { Key = "a" } } } };
+        _silo.Group.Executing = (command, _) =>
+        {
+            Interlocked.Increment(ref executed);
+            return Task.FromResult(new CommandResponse { Result = command.Transaction.Equals(get) ? read : new() });
+        };
+        using ResponseMemoryBudget.Share downloads = _budget.HttpResponses.Open(), results = _budget.TransactionResults.Open();
+        Assert.True(downloads.TryReserve((int)_budget.Heap.ResponseBytes) && _budget.TryChargeResponse(_budget.Heap.ResponseBytes));
+        results.Charge((2 * (int)_budget.Heap.ResponseBytes) - 100);
+        using WireTestClient one = await _silo.ConnectAsync(), other = await _silo.ConnectAsync();
+        Task first = ReadAsync(one);
+        await UntilAsync(() => HasWaiter(_budget.TransactionResults, bytes: 1));
+
+        Task second = ReadAsync(other);
+        await other.RequestAsync(Get(2, "b"));
+        await _silo.SendAsync("POST", "/v1/txn", """{"then":[{"delete":"b"}]}""");
+        Assert.Equal(2, executed);
+
+        downloads.Dispose();
+        _budget.ReturnResponse(_budget.Heap.ResponseBytes);
+        await Task.WhenAll(first, second);
+        await UntilAsync(() => executed == 3);
+        await UntilAsync(() => results.TryReserve(2 * (int)_budget.Heap.ResponseBytes));
+
+        Task ReadAsync(WireTestClient client) => usesHttp
+            ? _silo.SendAsync("POST", "/v1/txn", """{"then":[{"get":"a"}]}""")
+            : client.SendAsync(new ClientFrame { CorrelationId = 1, Command = new() { Transaction = get } });
     }
 
     [Fact]
@@ -175,7 +242,7 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
         Assert.True(_budget.TryChargeResponse(_budget.Heap.ResponseBytes));
         using (WireTestClient client = await _silo.ConnectAsync())
         {
-            await client.RequestAsync(Put(1, bytes: 100_000));
+            await client.RequestAsync(Put(1, bytes: LargeBytes));
             await client.SendAsync(Get(2, "a"));
             await client.RequestAsync(Get(3, "b"));
         }
@@ -189,7 +256,7 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
     public async Task A_large_result_without_room_is_discarded_and_read_again()
     {
         using WireTestClient client = await _silo.ConnectAsync();
-        await client.RequestAsync(Put(1, bytes: 100_000));
+        await client.RequestAsync(Put(1, bytes: LargeBytes));
         using ResponseMemoryBudget.Share others = _budget.WireResults.Open();
         Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes));
 
@@ -245,10 +312,10 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
     private static ClientFrame Put(long id, int bytes) =>
         new() { CorrelationId = id, Command = new() { PutConfig = new() { Key = "a", Value = ByteString.CopyFrom(new byte[bytes]) } } };
 
-    private static bool HasWaiter(ResponseMemoryBudget budget)
+    private static bool HasWaiter(ResponseMemoryBudget budget, int bytes)
     {
         using ResponseMemoryBudget.Share probe = budget.Open();
-        return !probe.TryReserve(1);
+        return !probe.TryReserve(bytes);
     }
 
     private void Fill(MemoryPriority priority) => Assert.True(_budget.TryCharge(_budget.Heap.CeilingOf(priority) - _budget.UsedBytes, priority, out _));

@@ -329,7 +329,11 @@ internal sealed class ValidatingGateway(
     /// </summary>
     /// <inheritdoc cref="ExecuteAsync"/>
     public IAsyncEnumerable<WatchPage> WatchAsync(int? requestedGroup, Watch watch, Caller caller, CancellationToken abandoned) =>
-        WatchAsync(requestedGroup, watch, caller, isNew: true, abandoned);
+        WatchAsync(requestedGroup, watch, caller, room: null, abandoned);
+
+    /// <summary>Starts a watch whose large batches wait for memory.</summary>
+    public IAsyncEnumerable<WatchPage> WatchAsync(int? requestedGroup, Watch watch, Caller caller, IResultReservation? room, CancellationToken abandoned) =>
+        WatchAsync(requestedGroup, watch, caller, room, isNew: true, abandoned);
 
     /// <summary>
     /// Continues an established watch and streams its further batches of events. The watch is not charged to the
@@ -345,7 +349,7 @@ internal sealed class ValidatingGateway(
         {
             isUnserved = false;
             bool isFirst = true;
-            await foreach (WatchPage page in WatchAsync(group, next.Clone(), caller, isNew: false, abandoned))
+            await foreach (WatchPage page in WatchAsync(group, next.Clone(), caller, room: null, isNew: false, abandoned))
             {
                 // Retry if the first batch reports `NoQuorum`, because an established watch must stay open while the
                 // group has no leader. The group gateway treats the resumed watch as a new watch, and fails it if no
@@ -364,7 +368,7 @@ internal sealed class ValidatingGateway(
         watch.Session is not null || caller.Identity.Operator ? MemoryPriority.Connection : MemoryPriority.Session;
 
     private async IAsyncEnumerable<WatchPage> WatchAsync(
-        int? requestedGroup, Watch watch, Caller caller, bool isNew, [EnumeratorCancellation] CancellationToken abandoned)
+        int? requestedGroup, Watch watch, Caller caller, IResultReservation? room, bool isNew, [EnumeratorCancellation] CancellationToken abandoned)
     {
         watch.Identity = caller.Identity;
         GroupRoute route = Route(requestedGroup, watch, caller, isCounted: isNew);
@@ -418,9 +422,13 @@ internal sealed class ValidatingGateway(
             return new WatchPage { Error = ErrorCode.QuotaExceeded, Message = QuotaRules.Describe(exceeded), Quota = exceeded };
         }
 
+        IAsyncEnumerable<WatchPage> Open(GroupGateway group) => room is not null && WatchPageAdmission.AppliesTo(watch)
+            ? WatchPageAdmission.WatchAsync(group, watch, room, abandoned)
+            : group.WatchAsync(watch, abandoned);
+
         Task<WatchPage?> NextPageAsync() => RequestPageAsync(async group =>
         {
-            pages ??= group.WatchAsync(watch, abandoned).GetAsyncEnumerator(abandoned);
+            pages ??= Open(group).GetAsyncEnumerator(abandoned);
             if (!await pages.MoveNextAsync())
                 return null;
 

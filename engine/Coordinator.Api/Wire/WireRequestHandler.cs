@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Coordinator.Api.Access;
+using Coordinator.Api.Access.Memory;
 using Coordinator.Api.Telemetry;
 using Coordinator.Contracts;
 using Coordinator.Peers.Memory;
@@ -111,8 +112,8 @@ internal sealed class WireRequestHandler(
     private async Task RespondAsync(PendingRequest request, ClientFrame frame, MemoryCharge charge)
     {
         using Activity? span = RequestTracer.Begin(frame);
-        ResponseMemoryBudget.Share? transactionRoom = null;
-        QueryResultReservation? room = null;
+        ResponseMemoryBudget.Share? transactionRoom = null, transactionResult = null;
+        WireResultReservation? room = null;
         long begunAt = RequestMetrics.Begin();
         try
         {
@@ -130,10 +131,14 @@ internal sealed class WireRequestHandler(
             }
             // Reserve memory for the response before executing a transaction that reads keys. Unlike a query, the
             // transaction cannot be repeated later to get its results again.
-            if (frame.Command?.Transaction is { } transaction && Reads(transaction))
+            if (TransactionResultAdmission.AppliesTo(frame.Command?.Transaction))
+            {
                 await (transactionRoom = _transactionRoom.Open()).ReserveAsync(Limits.MaxTransactionResponseBytes, request.Token);
+                transactionResult = await TransactionResultAdmission.AdmitAsync(options.Memory, request.Token);
+            }
             ServerFrame? response = await RequestAsync(frame, isFirst: true, begunAt, request.Token);
             int bytes = response.CalculateSize();
+            transactionResult?.Charge(bytes);
             // If the memory budget has no room for a query's response, discard the response and repeat the query when
             // there is room.
             while (frame.Query is not null && bytes > WireSendQueue.MaxSmallBytes && !(room ??= new(_readRoom, options.Memory.WireResults)).TryReserve(bytes))
@@ -146,10 +151,15 @@ internal sealed class WireRequestHandler(
             if (frame.Query is not null && bytes > ReassemblyLimits.Responses.FrameBytesMax)
                 bytes = PendingRequestLimiter.RejectTooLarge(response, bytes);
             RequestTracer.End(span, response);
-            if (bytes > WireSendQueue.MaxSmallBytes)
-                await outbox.WhenRoomAsync(() => Send(request, response, bytes, room?.Detach()), request.Token);
-            else
+            if (bytes <= WireSendQueue.MaxSmallBytes)
+            {
                 Send(request, response, bytes);
+                return;
+            }
+
+            await outbox.WhenRoomAsync(() => Send(request, response, bytes, room?.Detach() ?? transactionResult), request.Token);
+            // The send queue now owns the reservation.
+            transactionResult = null;
         }
         catch (OperationCanceledException) when (request.IsCancellationRequested)
         {
@@ -159,6 +169,7 @@ internal sealed class WireRequestHandler(
         {
             room?.Dispose();
             transactionRoom?.Dispose();
+            transactionResult?.Dispose();
             charge.Dispose();
             if (frame.Command?.Transaction is not null)
                 EndTransaction();
@@ -170,9 +181,6 @@ internal sealed class WireRequestHandler(
         _open.Free(request);
         _open.Done();
     }
-
-    private static bool Reads(Transaction transaction) =>
-        transaction.Then.Concat(transaction.Else).Any(operation => operation.Get is not null);
 
     /// <summary>Executes a request.</summary>
     /// <param name="isFirst">
@@ -210,10 +218,11 @@ internal sealed class WireRequestHandler(
         try
         {
             await outbox.WhenRoomAsync(request.Token);
+            using WireResultReservation room = new(_readRoom, options.Memory.Events);
             // Keep this enumerator open even after the watch switches to a shared query, because the watch counts
             // against the caller's quota only while the enumerator is open.
-            await using IAsyncEnumerator<WatchPage> pages = gateway.WatchAsync(group, watch, caller, request.Token).GetAsyncEnumerator(request.Token);
-            last = await SendPagesAsync(request, group, watch, pages);
+            await using IAsyncEnumerator<WatchPage> pages = gateway.WatchAsync(group, watch, caller, room, request.Token).GetAsyncEnumerator(request.Token);
+            last = await SendPagesAsync(request, group, watch, pages, room);
         }
         catch (OperationCanceledException) when (request.IsCancellationRequested)
         {
@@ -229,7 +238,7 @@ internal sealed class WireRequestHandler(
     /// <returns>
     /// The final batch if the watch ended with an error, or null otherwise. The caller must send the final batch.
     /// </returns>
-    private async Task<WatchPage?> SendPagesAsync(PendingRequest request, int group, Watch watch, IAsyncEnumerator<WatchPage> pages)
+    private async Task<WatchPage?> SendPagesAsync(PendingRequest request, int group, Watch watch, IAsyncEnumerator<WatchPage> pages, WireResultReservation room)
     {
         WatchMultiplexer.Watcher? watcher = null;
         try
@@ -239,7 +248,8 @@ internal sealed class WireRequestHandler(
                 WatchPage page = pages.Current;
                 if (page.Error != ErrorCode.Ok)
                     return page;
-                await SendPageAsync(request, page);
+                await SendPageAsync(request, page, room);
+                room.Dispose();
                 // Only configuration and election watches are shared. Other watches are rare or specific to one
                 // session.
                 if (watch is { Config: null, Election: null })
@@ -268,7 +278,7 @@ internal sealed class WireRequestHandler(
             {
                 if (page.Error != ErrorCode.Ok)
                     return page;
-                await SendPageAsync(request, page);
+                await SendPageAsync(request, page, room: null);
                 watcher.Advance(page);
             }
         }
@@ -278,9 +288,10 @@ internal sealed class WireRequestHandler(
     /// <summary>
     /// Queues a batch of watch events, and completes when the send queue has room for the next batch.
     /// </summary>
-    private async Task SendPageAsync(PendingRequest request, WatchPage page)
+    private async Task SendPageAsync(PendingRequest request, WatchPage page, WireResultReservation? room)
     {
-        await outbox.WhenRoomAsync(() => outbox.Send(new ServerFrame { CorrelationId = request.CorrelationId, WatchPage = page }), request.Token);
+        ServerFrame frame = new() { CorrelationId = request.CorrelationId, WatchPage = page };
+        await outbox.WhenRoomAsync(() => outbox.Send(frame, frame.CalculateSize(), room?.Detach()), request.Token);
         await outbox.WhenRoomAsync(request.Token);
     }
 

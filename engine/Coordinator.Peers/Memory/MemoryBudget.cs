@@ -26,16 +26,19 @@ internal sealed class MemoryBudget(long heapBytes)
     public HeapShares Heap { get; } = new(heapBytes);
 
     /// <summary>The memory for large HTTP responses while they are formatted and sent.</summary>
-    public ResponseMemoryBudget HttpResponses { get; } = new(new HeapShares(heapBytes).ResponseBytes);
+    public ResponseMemoryBudget HttpResponses { get; } = ForResponses(heapBytes);
 
-    /// <summary>The same for large events. Stalled streams and slow downloads must not wait for each other.</summary>
-    public ResponseMemoryBudget HttpEvents { get; } = new(new HeapShares(heapBytes).ResponseBytes);
+    /// <summary>The same for watch pages. Stalled watchers and slow downloads must not wait for each other.</summary>
+    public ResponseMemoryBudget Events { get; } = ForResponses(heapBytes);
 
     /// <summary>The single turn of the HTTP responses that contain several pages.</summary>
     public ResponseMemoryBudget HttpListings { get; } = new(1);
 
     /// <summary>The memory for large results of WebSocket queries until they are serialized.</summary>
-    public ResponseMemoryBudget WireResults { get; } = new(new HeapShares(heapBytes).ResponseBytes);
+    public ResponseMemoryBudget WireResults { get; } = ForResponses(heapBytes);
+
+    /// <summary>The memory for the values that transactions have read, until they are sent.</summary>
+    public ResponseMemoryBudget TransactionResults { get; } = new(2 * new HeapShares(heapBytes).ResponseBytes);
 
     /// <summary>The charges for the state, and for everything else that lasts longer than a request.</summary>
     public long UsedBytes => Volatile.Read(ref _stateBytes) + Volatile.Read(ref _lastingBytes);
@@ -93,7 +96,8 @@ internal sealed class MemoryBudget(long heapBytes)
     /// </summary>
     public bool TryChargeResponse(long bytes)
     {
-        if (Interlocked.Add(ref _responseBytes, bytes) - bytes < Heap.ResponseBytes)
+        long limit = Heap.ResponseBytes + (bytes <= ResponseMemoryBudget.MaxSmallBytes ? Heap.SmallResponseBytes : 0);
+        if (Interlocked.Add(ref _responseBytes, bytes) - bytes < limit)
             return true;
 
         ReturnResponse(bytes);
@@ -103,6 +107,12 @@ internal sealed class MemoryBudget(long heapBytes)
     public void ReturnResponse(long bytes) => Interlocked.Add(ref _responseBytes, -bytes);
 
     internal void Return(long bytes, bool isRequest) => Interlocked.Add(ref isRequest ? ref _requestBytes : ref _lastingBytes, -bytes);
+
+    private static ResponseMemoryBudget ForResponses(long heapBytes)
+    {
+        HeapShares heap = new(heapBytes);
+        return new(heap.ResponseBytes, forSmall: new(heap.SmallResponseBytes));
+    }
 
     private static bool Keep(ref MemoryCharge charge, bool fits)
     {

@@ -5,11 +5,14 @@ namespace Coordinator.Peers.Memory;
 /// <summary>
 /// Limits the memory of large responses that are waiting to be sent. A response waits until clients have read earlier
 /// responses. Requests that need memory from this budget are served in FIFO order. The budget is never exceeded, except
-/// by a single response that is larger than the whole budget.
+/// by a single response that is larger than the whole budget, and by <see cref="Share.Charge"/>.
 /// </summary>
+/// <param name="forSmall">The budget for small reservations, which stalled downloads then cannot delay.</param>
 [RunsOnDedicatedThreads]
-internal sealed class ResponseMemoryBudget(long maxBytes)
+internal sealed class ResponseMemoryBudget(long maxBytes, ResponseMemoryBudget? forSmall = null)
 {
+    public const int MaxSmallBytes = 384 * 1024;
+
     private readonly Lock _lock = new();
     private readonly LinkedList<Waiter> _waiting = new();
     private long _taken;
@@ -21,6 +24,14 @@ internal sealed class ResponseMemoryBudget(long maxBytes)
 
     /// <summary>Returns the size to reserve for a result that is read again, and that might have grown.</summary>
     public static int WithHeadroom(int bytes) => bytes + (bytes / 8);
+
+    private ResponseMemoryBudget BudgetFor(int bytes) => bytes <= MaxSmallBytes && forSmall is not null ? forSmall : this;
+
+    private void Take(int bytes)
+    {
+        lock (_lock)
+            _taken += bytes;
+    }
 
     private bool TryTake(int bytes)
     {
@@ -98,10 +109,24 @@ internal sealed class ResponseMemoryBudget(long maxBytes)
         {
             if (bytes <= _bytes)
                 return true;
-            if (!room.TryTake(bytes - _bytes))
+
+            ResponseMemoryBudget budget = room.BudgetFor(bytes);
+            bool moves = budget != room.BudgetFor(_bytes);
+            if (!budget.TryTake(moves ? bytes : bytes - _bytes))
                 return false;
+            if (moves)
+                Dispose();
+
             _bytes = bytes;
             return true;
+        }
+
+        /// <summary>Replaces the reservation, even if the budget has no room.</summary>
+        public void Charge(int bytes)
+        {
+            room.BudgetFor(bytes).Take(bytes);
+            Dispose();
+            _bytes = bytes;
         }
 
         /// <summary>
@@ -111,14 +136,14 @@ internal sealed class ResponseMemoryBudget(long maxBytes)
         public async Task ReserveAsync(int bytes, CancellationToken abandoned)
         {
             Dispose();
-            await room.TakeAsync(bytes, abandoned);
+            await room.BudgetFor(bytes).TakeAsync(bytes, abandoned);
             _bytes = bytes;
         }
 
         public void Dispose()
         {
             if (_bytes > 0)
-                room.Return(_bytes);
+                room.BudgetFor(_bytes).Return(_bytes);
             _bytes = 0;
         }
     }

@@ -43,6 +43,9 @@ internal readonly record struct HeapShares(long HeapBytes)
     /// <summary>The memory for large responses, in each stage from building a page to sending it.</summary>
     public long ResponseBytes => HeapBytes / 32;
 
+    /// <summary>The additional memory in each stage for responses that must not wait behind the largest ones.</summary>
+    public long SmallResponseBytes => ResponseBytes / 4;
+
     /// <summary>The most that settings and retained records count, so that they always leave room for locks.</summary>
     public long RetainedBytes => HeapBytes / 2;
 

@@ -4,7 +4,6 @@ using Coordinator.Api.Http.Json;
 using Coordinator.Api.Http.Requests;
 using Coordinator.Api.Http.Responses;
 using Coordinator.Contracts;
-using Coordinator.Peers.Memory;
 using Coordinator.Silo.Http;
 
 namespace Coordinator.Api.Http.Events;
@@ -17,11 +16,6 @@ namespace Coordinator.Api.Http.Events;
 internal sealed class EventStreamServer(
     ValidatingGateway gateway, HttpInterfaceOptions options, TimeProvider time, ILogger logger, CancellationToken stopping)
 {
-    private const int SmallBatchBytes = 1024;
-
-    /// <summary>A stream's <see cref="ServerSentEventBuffer"/>, and the data that the web server buffers.</summary>
-    private const int SendingBytes = 192 * 1024;
-
     // Sending a change to thousands of watchers takes seconds. This semaphore limits how many streams format events at
     // the same time, so that the streams do not fill the thread pool queue and delay other requests.
     private readonly SemaphoreSlim _turns = new(Environment.ProcessorCount);
@@ -83,39 +77,30 @@ internal sealed class EventStreamServer(
     private async Task ServeAsync(HttpContext context, int? group, Watch watch, IWatchEventFormatter formatter)
     {
         Caller caller = ClientApiServiceResolver.CallerOf(context);
-        await using WatchReader pages = new(gateway, group, watch, caller, context.RequestAborted, stopping);
+        using EventReservation room = new(options.Memory.Events);
+        await using WatchReader pages = new(gateway, group, watch, caller, room, context.RequestAborted, stopping);
         // Wait for the first batch of watch events before sending the HTTP status, so that an invalid watch gets a
         // regular error response.
-        WatchPage first = (await pages.NextAsync(Timeout.InfiniteTimeSpan, time))!;
-        HttpResponseWriter.SetPositionHeaders(context, first.Position);
-        if (first.Error != ErrorCode.Ok)
+        WatchPage? page = (await pages.NextAsync(Timeout.InfiniteTimeSpan, time))!;
+        HttpResponseWriter.SetPositionHeaders(context, page.Position);
+        if (page.Error != ErrorCode.Ok)
         {
-            await ProblemDetailsWriter.WriteAsync(context, first.Error, first.Message, quota: first.Quota);
+            await ProblemDetailsWriter.WriteAsync(context, page.Error, page.Message, quota: page.Quota);
             return;
         }
         EventStream stream = new(context, _turns, options, time, logger);
         stream.Begin();
         if (HttpMethods.IsHead(context.Request.Method))
             return;
-        for (WatchPage? page = first; ; page = await pages.NextAsync(options.StreamSilenceMax, time))
+        for (; ; page = await pages.NextAsync(options.StreamSilenceMax, time))
         {
             // Close the stream when the caller's access token expires or is revoked.
             if (!await caller.IsStillValidAsync(context.RequestAborted))
                 page = new WatchPage { Error = ErrorCode.Unauthenticated, Message = Caller.Ended };
             // Request the next batch of watch events only after the client has read the current batch.
-            if (!await SendAsync(stream, page, formatter, context.RequestAborted) || page is { Error: not ErrorCode.Ok })
+            if (!await stream.SendAsync(PiecesOf(page, formatter)) || page is { Error: not ErrorCode.Ok })
                 return;
         }
-    }
-
-    /// <summary>A large batch waits for memory, because one change reaches all streams at the same time.</summary>
-    private async Task<bool> SendAsync(EventStream stream, WatchPage? page, IWatchEventFormatter formatter, CancellationToken abandoned)
-    {
-        using ResponseMemoryBudget.Share room = options.Memory.HttpEvents.Open();
-        if (page?.CalculateSize() > SmallBatchBytes)
-            await room.ReserveAsync(SendingBytes, abandoned);
-
-        return await stream.SendAsync(PiecesOf(page, formatter));
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> PiecesOf(WatchPage? page, IWatchEventFormatter formatter)

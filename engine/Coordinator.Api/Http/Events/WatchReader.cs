@@ -1,4 +1,5 @@
 using Coordinator.Api.Access;
+using Coordinator.Api.Access.Memory;
 using Coordinator.Contracts;
 
 namespace Coordinator.Api.Http.Events;
@@ -22,11 +23,11 @@ internal sealed class WatchReader : IAsyncDisposable
     /// Canceled when the silo stops. The reader then returns a final batch that carries an error.
     /// </param>
     public WatchReader(
-        ValidatingGateway gateway, int? group, Watch watch, Caller caller, CancellationToken abandoned, CancellationToken stopping)
+        ValidatingGateway gateway, int? group, Watch watch, Caller caller, IResultReservation room, CancellationToken abandoned, CancellationToken stopping)
     {
         _stopping = stopping;
         _ended = CancellationTokenSource.CreateLinkedTokenSource(abandoned, stopping);
-        _pages = gateway.WatchAsync(group, watch, caller, _ended.Token).GetAsyncEnumerator(CancellationToken.None);
+        _pages = gateway.WatchAsync(group, watch, caller, room, _ended.Token).GetAsyncEnumerator(CancellationToken.None);
     }
 
     /// <summary>Waits for the next batch of watch events. A batch that carries an error is the last one.</summary>

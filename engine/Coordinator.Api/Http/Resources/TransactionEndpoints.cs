@@ -1,4 +1,5 @@
 using Coordinator.Api.Access;
+using Coordinator.Api.Access.Memory;
 using Coordinator.Api.Http.Json;
 using Coordinator.Api.Http.OpenApi;
 using Coordinator.Api.Http.OpenApi.Operations;
@@ -6,6 +7,7 @@ using Coordinator.Api.Http.Requests;
 using Coordinator.Api.Http.Responses;
 using Coordinator.Client;
 using Coordinator.Contracts;
+using Coordinator.Peers.Memory;
 using Coordinator.Silo.Http;
 using Google.Protobuf.Collections;
 
@@ -27,8 +29,13 @@ internal sealed class TransactionEndpoints(ValidatingGateway gateway)
         RequestFields fields = await JsonBodyParser.ReadAsync(context, HttpInterfaceOptions.MaxBodyBytes, shape: JsonBodyShape.Transaction);
         Command command = HttpCommandExecutor.NewCommand(fields, sessionRequired: false, gateway.Groups);
         command.Transaction = TransactionJsonReader.Read(fields);
+
+        using ResponseMemoryBudget.Share? result = TransactionResultAdmission.AppliesTo(command.Transaction)
+            ? await TransactionResultAdmission.AdmitAsync(ClientApiServiceResolver.OptionsOf(context).Memory, context.RequestAborted)
+            : null;
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { } response)
         {
+            result?.Charge(response.CalculateSize());
             await ResponseAdmission.AdmitAsync(context, response);
             await HttpResponseWriter.WriteAsync(
                 context, ResponseJsonContext.Default.TransactionResultJson,

@@ -60,7 +60,7 @@ internal static class ResponseAdmission
         }
     }
 
-    /// <summary>Completes when the result of a command can be formatted. Its values belong to the state.</summary>
+    /// <summary>Completes when the result of a command can be formatted.</summary>
     public static Task AdmitAsync(HttpContext context, CommandResponse response) => CostOf(response.CalculateSize(), JsonCopies) is > 0 and int bytes
         ? ShareOf(context).ReserveAsync(bytes, context.RequestAborted)
         : Task.CompletedTask;

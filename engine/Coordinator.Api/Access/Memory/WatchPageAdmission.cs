@@ -1,0 +1,59 @@
+using System.Runtime.CompilerServices;
+using Coordinator.Contracts;
+using Coordinator.Peers.Gateway;
+using Coordinator.Peers.Memory;
+using Coordinator.Replica.Watches;
+using Coordinator.Transport.Threads;
+
+namespace Coordinator.Api.Access.Memory;
+
+/// <summary>Reserves memory for each page of a watch, until the caller requests the next page.</summary>
+/// <remarks>
+/// A page without room is discarded and read again later. A waiting page would keep its values alive after the state
+/// has replaced them.
+/// </remarks>
+[RunsOnDedicatedThreads]
+internal static class WatchPageAdmission
+{
+    /// <summary>The pages of the other watches are small, or are needed to release locks.</summary>
+    public static bool AppliesTo(Watch watch) => watch is { Config: not null } or { Audit: not null };
+
+    public static async IAsyncEnumerable<WatchPage> WatchAsync(
+        GroupGateway group, Watch watch, IResultReservation room, [EnumeratorCancellation] CancellationToken abandoned)
+    {
+        WatchPosition position = new(watch);
+        bool hasWaited = false;
+        while (true)
+        {
+            int discardedBytes = 0;
+            await foreach (WatchPage page in group.WatchAsync(position.Next(), abandoned))
+            {
+                int bytes = page.CalculateSize();
+                if (!room.TryReserve(bytes))
+                {
+                    // The rest of a revision is kept, because the client cannot use the parts that it has received.
+                    if (position.Next().Config is not { HasAfterKey: true })
+                    {
+                        discardedBytes = bytes;
+                        break;
+                    }
+
+                    await room.ReserveAsync(bytes, abandoned);
+                }
+
+                if (page.Error == ErrorCode.Ok)
+                    position.Advance(page);
+                yield return page;
+                room.Dispose();
+                hasWaited = false;
+            }
+
+            if (discardedBytes == 0)
+                yield break;
+
+            // A page that grows while it waits must not return to the end of the queue repeatedly.
+            await room.ReserveAsync(ResponseMemoryBudget.WithHeadroom(hasWaited ? Math.Max(discardedBytes, Limits.PageBytesMax) : discardedBytes), abandoned);
+            hasWaited = true;
+        }
+    }
+}
