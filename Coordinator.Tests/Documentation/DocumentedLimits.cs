@@ -265,6 +265,10 @@ internal static class DocumentedLimits
             Constants = [nameof(Limits.OpenRequestsPerConnectionMax)],
             TestedBy = nameof(WireLimitTests.The_open_request_limit_rejects_further_requests_except_keep_alives),
         },
+        new("Watches per processor of a server or instance", Coordinator.Silo.Http.HttpInterfaceOptions.WatchesPerProcessor, Number, TooManyWatches)
+        {
+            TestedBy = nameof(Server.MemoryBudgetTests.A_watch_beyond_the_limit_of_the_process_is_rejected_until_another_watch_ends),
+        },
         new("Watches per connection", Http.WatchesPerConnectionMax, Number, TooManyWatches)
         {
             Constants = [nameof(Limits.WatchesPerConnectionMax)],

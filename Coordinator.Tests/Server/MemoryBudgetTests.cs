@@ -152,13 +152,13 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
         using EventReader? reader = await opening;
         Assert.Contains(value[..50_000], await NextAsync(), StringComparison.Ordinal);
 
-        watches.Write(ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7, value)));
+        watches.Write(ScriptedWatches.Page(10, ScriptedWatches.Put("a", 9, value)));
         await UntilAsync(() => watches.Open == 0);
         others.Dispose();
         await UntilAsync(() => watches.Opened == 2);
-        watches.Write(ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7, value)), watch: 1);
+        watches.Write(ScriptedWatches.Page(10, ScriptedWatches.Put("a", 9, value)), watch: 1);
 
-        Assert.Equal(7, _silo.Group.Watched.Last().Config.FromRevision);
+        Assert.Equal(9, _silo.Group.Watched.Last().Config.FromRevision);
         Assert.Contains(value, await NextAsync(), StringComparison.Ordinal);
         await UntilAsync(() => others.TryReserve((int)_budget.Heap.ResponseBytes));
 
@@ -195,18 +195,20 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
             Interlocked.Increment(ref executed);
             return Task.FromResult(new CommandResponse { Result = command.Transaction.Equals(get) ? read : new() });
         };
-        using ResponseMemoryBudget.Share downloads = _budget.HttpResponses.Open(), results = _budget.TransactionResults.Open();
+        ResponseMemoryBudget unsent = usesHttp ? _budget.HttpTransactions : _budget.WireTransactions;
+        using ResponseMemoryBudget.Share downloads = _budget.HttpResponses.Open(), results = unsent.Open();
         Assert.True(downloads.TryReserve((int)_budget.Heap.ResponseBytes) && _budget.TryChargeResponse(_budget.Heap.ResponseBytes));
         results.Charge((2 * (int)_budget.Heap.ResponseBytes) - 100);
         using WireTestClient one = await _silo.ConnectAsync(), other = await _silo.ConnectAsync();
         Task first = ReadAsync(one);
-        await UntilAsync(() => HasWaiter(_budget.TransactionResults, bytes: 1));
+        await UntilAsync(() => HasWaiter(unsent, bytes: 1));
 
         Task second = ReadAsync(other);
         await other.RequestAsync(Get(2, "b"));
         await _silo.SendAsync("POST", "/v1/txn", """{"then":[{"delete":"b"}]}""");
         Assert.Equal(2, executed);
 
+        results.Dispose();
         downloads.Dispose();
         _budget.ReturnResponse(_budget.Heap.ResponseBytes);
         await Task.WhenAll(first, second);
@@ -216,6 +218,39 @@ public sealed class MemoryBudgetTests : IAsyncLifetime
         Task ReadAsync(WireTestClient client) => usesHttp
             ? _silo.SendAsync("POST", "/v1/txn", """{"then":[{"get":"a"}]}""")
             : client.SendAsync(new ClientFrame { CorrelationId = 1, Command = new() { Transaction = get } });
+    }
+
+    [Fact]
+    public async Task An_event_that_cannot_be_read_again_waits_for_room()
+    {
+        WatchPage page = ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7, new string('x', LargeBytes)));
+        page.StartsCompacted = true;
+        ScriptedWatches watches = new(_silo.Group) { Beginning = [page] };
+        using ResponseMemoryBudget.Share others = _budget.Events.Open();
+        Assert.True(others.TryReserve((int)_budget.Heap.ResponseBytes - LargeBytes + 1));
+        using WireTestClient client = await _silo.ConnectAsync();
+
+        await client.SendAsync(new ClientFrame { CorrelationId = 1, Watch = new() { Config = new() { Key = "a" } } });
+        await UntilAsync(() => HasWaiter(_budget.Events, LargeBytes - 1));
+        others.Dispose();
+
+        Assert.Equal((page.Events, 1), ((await client.ReceiveAsync())!.WatchPage.Events, watches.Opened));
+    }
+
+    [Fact]
+    public async Task A_watch_beyond_the_limit_of_the_process_is_rejected_until_another_watch_ends()
+    {
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.MaxWatches = 1);
+        ScriptedWatches watches = new(silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
+        using WireTestClient other = await silo.ConnectAsync();
+        using (WireTestClient first = await silo.ConnectAsync())
+            Assert.Equal((ErrorCode.Ok, ErrorCode.TooManyWatches), (await WatchAsync(first), await WatchAsync(other)));
+
+        await UntilAsync(() => watches.Open == 0);
+        Assert.Equal(ErrorCode.Ok, await WatchAsync(other));
+
+        static async Task<ErrorCode> WatchAsync(WireTestClient client) =>
+            (await client.RequestAsync(new() { CorrelationId = 1, Watch = new() { Config = new() { Key = "a" } } })).WatchPage.Error;
     }
 
     [Fact]

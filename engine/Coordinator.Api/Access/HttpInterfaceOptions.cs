@@ -67,6 +67,11 @@ public sealed class HttpInterfaceOptions
     /// <summary>The budget on which connections, watches and requests draw.</summary>
     internal MemoryBudget Memory { get; set; } = MemoryBudget.OfProcess;
 
+    /// <summary>Each watch receives a progress notification every few seconds, which costs CPU time.</summary>
+    internal const int WatchesPerProcessor = 50_000;
+
+    internal int MaxWatches { get; set; } = WatchesPerProcessor * Environment.ProcessorCount;
+
     /// <summary>
     /// Whether the web server belongs to Coordinator. It then charges each connection when it accepts it, and buffers
     /// little of a body that is not being read.

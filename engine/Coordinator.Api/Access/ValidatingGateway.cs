@@ -10,7 +10,6 @@ using Coordinator.Contracts;
 using Coordinator.Peers.Backup;
 using Coordinator.Peers.Gateway;
 using Coordinator.Peers.Memory;
-using Coordinator.Replica.Memory;
 using Coordinator.Silo.Http;
 using Coordinator.Transport.Threads;
 
@@ -37,6 +36,7 @@ internal sealed class ValidatingGateway(
     RequestRateLimiter? quota = null,
     WatchQuotaEnforcer? watches = null)
 {
+    private readonly WatchAdmission _openWatches = new(options);
     private readonly SecretValueProtector _secrets = SecretValueProtector.Of(options, gateways);
     private bool _hasLoggedPlaintext;
 
@@ -363,10 +363,6 @@ internal sealed class ValidatingGateway(
         while (isUnserved);
     }
 
-    // A holder learns of a request to release its lock from the watch on its session.
-    private static MemoryPriority PriorityOf(Watch watch, Caller caller) =>
-        watch.Session is not null || caller.Identity.Operator ? MemoryPriority.Connection : MemoryPriority.Session;
-
     private async IAsyncEnumerable<WatchPage> WatchAsync(
         int? requestedGroup, Watch watch, Caller caller, IResultReservation? room, bool isNew, [EnumeratorCancellation] CancellationToken abandoned)
     {
@@ -377,14 +373,14 @@ internal sealed class ValidatingGateway(
         IAsyncEnumerator<WatchPage>? pages = null;
         bool isCounted = false;
         MemoryCharge charge = default;
+        if (isAdmittedNewWatch && _openWatches.TryEnter(watch, caller, out charge) is { } problem)
+        {
+            yield return new WatchPage { Error = ErrorCode.TooManyWatches, Message = problem };
+            yield break;
+        }
+
         try
         {
-            if (isAdmittedNewWatch && !options.Memory.TryCharge(MemoryCosts.OfWatch(watch), PriorityOf(watch, caller), out charge))
-            {
-                yield return new WatchPage { Error = ErrorCode.TooManyWatches, Message = options.Memory.DescribeFull("watch") };
-                yield break;
-            }
-
             if (isAdmittedNewWatch && watches is not null && WatchQuotaEnforcer.IsCounted(watch))
             {
                 if (await RequestPageAsync(EnterAsync) is { } rejected)
@@ -406,7 +402,8 @@ internal sealed class ValidatingGateway(
         }
         finally
         {
-            charge.Dispose();
+            if (isAdmittedNewWatch)
+                _openWatches.Leave(charge);
             if (isCounted)
                 watches!.Leave(caller.Identity, watch);
             if (pages is not null)

@@ -23,10 +23,10 @@ internal sealed class WireRequestHandler(
     private readonly PendingRequestTracker _open = new();
     private readonly PendingRequestLimiter _limits = new(options);
 
-    // Queries and transactions have separate memory budgets for their responses. Without a quorum, transactions are
-    // blocked, and a shared budget would make queries wait behind them. One client's results take at most a quarter of
-    // the process's share, in addition to those in its send queue.
-    private readonly ResponseMemoryBudget _readRoom = new(Math.Min(options.OutgoingBytesMax, options.Memory.Heap.ResponseBytes / 4));
+    // Queries, watches and transactions have separate budgets, so that they do not wait behind each other. One client's
+    // results and pages take at most a quarter of the process's shares, in addition to those in its send queue.
+    private readonly ResponseMemoryBudget _readRoom = CreateRoom(options);
+    private readonly ResponseMemoryBudget _watchRoom = CreateRoom(options);
     private readonly ResponseMemoryBudget _transactionRoom = new(options.OutgoingBytesMax);
     private readonly TaskCompletionSource _transactionsEnded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _stopping;
@@ -134,7 +134,7 @@ internal sealed class WireRequestHandler(
             if (TransactionResultAdmission.AppliesTo(frame.Command?.Transaction))
             {
                 await (transactionRoom = _transactionRoom.Open()).ReserveAsync(Limits.MaxTransactionResponseBytes, request.Token);
-                transactionResult = await TransactionResultAdmission.AdmitAsync(options.Memory, request.Token);
+                transactionResult = await TransactionResultAdmission.AdmitAsync(options.Memory.WireTransactions, request.Token);
             }
             ServerFrame? response = await RequestAsync(frame, isFirst: true, begunAt, request.Token);
             int bytes = response.CalculateSize();
@@ -175,6 +175,9 @@ internal sealed class WireRequestHandler(
                 EndTransaction();
         }
     }
+
+    private static ResponseMemoryBudget CreateRoom(HttpInterfaceOptions options) =>
+        new(Math.Min(options.OutgoingBytesMax, options.Memory.Heap.ResponseBytes / 4));
 
     private void Discard(PendingRequest request)
     {
@@ -218,7 +221,7 @@ internal sealed class WireRequestHandler(
         try
         {
             await outbox.WhenRoomAsync(request.Token);
-            using WireResultReservation room = new(_readRoom, options.Memory.Events);
+            using WireResultReservation room = new(_watchRoom, options.Memory.Events);
             // Keep this enumerator open even after the watch switches to a shared query, because the watch counts
             // against the caller's quota only while the enumerator is open.
             await using IAsyncEnumerator<WatchPage> pages = gateway.WatchAsync(group, watch, caller, room, request.Token).GetAsyncEnumerator(request.Token);

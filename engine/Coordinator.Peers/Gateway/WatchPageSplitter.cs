@@ -55,7 +55,7 @@ internal static class WatchPageSplitter
 
     private static WatchPage Part(WatchPage page, int first, int end)
     {
-        WatchPage part = new() { Position = page.Position, NextRevision = page.NextRevision };
+        WatchPage part = new() { Position = page.Position, NextRevision = page.NextRevision, StartsCompacted = page.StartsCompacted };
         for (int i = first; i < end; i++)
             part.Events.Add(page.Events[i]);
         if (end == page.Events.Count)

@@ -37,8 +37,11 @@ internal sealed class MemoryBudget(long heapBytes)
     /// <summary>The memory for large results of WebSocket queries until they are serialized.</summary>
     public ResponseMemoryBudget WireResults { get; } = ForResponses(heapBytes);
 
-    /// <summary>The memory for the values that transactions have read, until they are sent.</summary>
-    public ResponseMemoryBudget TransactionResults { get; } = new(2 * new HeapShares(heapBytes).ResponseBytes);
+    /// <summary>The memory for the values that HTTP transactions have read, until they are sent.</summary>
+    public ResponseMemoryBudget HttpTransactions { get; } = new(2 * new HeapShares(heapBytes).ResponseBytes);
+
+    /// <summary>The same for .NET clients, which include the providers of Orleans.</summary>
+    public ResponseMemoryBudget WireTransactions { get; } = new(2 * new HeapShares(heapBytes).ResponseBytes);
 
     /// <summary>The charges for the state, and for everything else that lasts longer than a request.</summary>
     public long UsedBytes => Volatile.Read(ref _stateBytes) + Volatile.Read(ref _lastingBytes);

@@ -7,7 +7,7 @@ namespace Coordinator.Peers.Memory;
 /// responses. Requests that need memory from this budget are served in FIFO order. The budget is never exceeded, except
 /// by a single response that is larger than the whole budget, and by <see cref="Share.Charge"/>.
 /// </summary>
-/// <param name="forSmall">The budget for small reservations, which stalled downloads then cannot delay.</param>
+/// <param name="forSmall">An additional budget for small reservations, which large ones cannot fill.</param>
 [RunsOnDedicatedThreads]
 internal sealed class ResponseMemoryBudget(long maxBytes, ResponseMemoryBudget? forSmall = null)
 {
@@ -101,6 +101,7 @@ internal sealed class ResponseMemoryBudget(long maxBytes, ResponseMemoryBudget? 
     /// <summary>One response's reservation in the budget.</summary>
     public sealed class Share(ResponseMemoryBudget room) : IDisposable
     {
+        private ResponseMemoryBudget? _budget;
         private int _bytes;
 
         /// <summary>Tries to grow the reservation to the given size.</summary>
@@ -110,23 +111,15 @@ internal sealed class ResponseMemoryBudget(long maxBytes, ResponseMemoryBudget? 
             if (bytes <= _bytes)
                 return true;
 
-            ResponseMemoryBudget budget = room.BudgetFor(bytes);
-            bool moves = budget != room.BudgetFor(_bytes);
-            if (!budget.TryTake(moves ? bytes : bytes - _bytes))
-                return false;
-            if (moves)
-                Dispose();
-
-            _bytes = bytes;
-            return true;
+            return TryReserveIn(room.BudgetFor(bytes), bytes) || TryReserveIn(room, bytes);
         }
 
         /// <summary>Replaces the reservation, even if the budget has no room.</summary>
         public void Charge(int bytes)
         {
-            room.BudgetFor(bytes).Take(bytes);
+            room.Take(bytes);
             Dispose();
-            _bytes = bytes;
+            (_budget, _bytes) = (room, bytes);
         }
 
         /// <summary>
@@ -136,15 +129,28 @@ internal sealed class ResponseMemoryBudget(long maxBytes, ResponseMemoryBudget? 
         public async Task ReserveAsync(int bytes, CancellationToken abandoned)
         {
             Dispose();
+            if (TryReserve(bytes))
+                return;
+
             await room.BudgetFor(bytes).TakeAsync(bytes, abandoned);
-            _bytes = bytes;
+            (_budget, _bytes) = (room.BudgetFor(bytes), bytes);
         }
 
         public void Dispose()
         {
-            if (_bytes > 0)
-                room.BudgetFor(_bytes).Return(_bytes);
-            _bytes = 0;
+            _budget?.Return(_bytes);
+            (_budget, _bytes) = (null, 0);
+        }
+
+        private bool TryReserveIn(ResponseMemoryBudget budget, int bytes)
+        {
+            if (!budget.TryTake(budget == _budget ? bytes - _bytes : bytes))
+                return false;
+            if (budget != _budget)
+                Dispose();
+
+            (_budget, _bytes) = (budget, bytes);
+            return true;
         }
     }
 }

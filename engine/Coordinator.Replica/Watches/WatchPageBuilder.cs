@@ -65,7 +65,8 @@ internal static class WatchPageBuilder
         if (read.Revisions.Count == 0 && read.NextRevision > state.Revision)
             return null;
 
-        var page = new WatchPage { NextRevision = read.NextRevision };
+        bool startsCompacted = read.Revisions.Count > 0 && read.Revisions[0].Revision <= state.Config.History.CompactedRevision;
+        var page = new WatchPage { NextRevision = read.NextRevision, StartsCompacted = startsCompacted };
         foreach (ConfigRevisionEvents revision in read.Revisions)
         {
             foreach (ConfigKeyChangeEvent change in revision.Events)

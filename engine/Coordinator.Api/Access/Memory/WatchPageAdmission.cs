@@ -22,7 +22,7 @@ internal static class WatchPageAdmission
         GroupGateway group, Watch watch, IResultReservation room, [EnumeratorCancellation] CancellationToken abandoned)
     {
         WatchPosition position = new(watch);
-        bool hasWaited = false;
+        int reservedBytes = 0;
         while (true)
         {
             int discardedBytes = 0;
@@ -31,8 +31,7 @@ internal static class WatchPageAdmission
                 int bytes = page.CalculateSize();
                 if (!room.TryReserve(bytes))
                 {
-                    // The rest of a revision is kept, because the client cannot use the parts that it has received.
-                    if (position.Next().Config is not { HasAfterKey: true })
+                    if (TryPrepareReadingAgain(position, page))
                     {
                         discardedBytes = bytes;
                         break;
@@ -45,15 +44,28 @@ internal static class WatchPageAdmission
                     position.Advance(page);
                 yield return page;
                 room.Dispose();
-                hasWaited = false;
+                reservedBytes = 0;
             }
 
             if (discardedBytes == 0)
                 yield break;
 
-            // A page that grows while it waits must not return to the end of the queue repeatedly.
-            await room.ReserveAsync(ResponseMemoryBudget.WithHeadroom(hasWaited ? Math.Max(discardedBytes, Limits.PageBytesMax) : discardedBytes), abandoned);
-            hasWaited = true;
+            // A page that grows while it waits must not return to the end of the queue often.
+            reservedBytes = Math.Max(ResponseMemoryBudget.WithHeadroom(discardedBytes), 2 * reservedBytes);
+            await room.ReserveAsync(reservedBytes, abandoned);
         }
+    }
+
+    /// <summary>Returns false for a page that is no longer stored, or that continues a partly sent revision.</summary>
+    private static bool TryPrepareReadingAgain(WatchPosition position, WatchPage page)
+    {
+        if (page.StartsCompacted || position.Next().Config is { HasAfterKey: true })
+            return false;
+
+        // The revisions before the first event do not concern this watch, and might have left the watch buffer.
+        if (page.Events is [var first, ..])
+            position.Advance(new WatchPage { Position = page.Position, NextRevision = first.Entry.ModifyRevision });
+
+        return true;
     }
 }

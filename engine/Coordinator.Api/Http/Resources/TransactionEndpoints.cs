@@ -31,7 +31,7 @@ internal sealed class TransactionEndpoints(ValidatingGateway gateway)
         command.Transaction = TransactionJsonReader.Read(fields);
 
         using ResponseMemoryBudget.Share? result = TransactionResultAdmission.AppliesTo(command.Transaction)
-            ? await TransactionResultAdmission.AdmitAsync(ClientApiServiceResolver.OptionsOf(context).Memory, context.RequestAborted)
+            ? await TransactionResultAdmission.AdmitAsync(ClientApiServiceResolver.OptionsOf(context).Memory.HttpTransactions, context.RequestAborted)
             : null;
         if (await HttpCommandExecutor.ExecuteAsync(context, target, gateway, command, fields) is { } response)
         {
