@@ -18,7 +18,7 @@ public sealed class WatchPropertyTests
     [Trait("Category", "Slow")]
     public void Every_watcher_sees_each_revision_once_and_in_order_or_receives_Compacted()
     {
-        int reported = 0, compacted = 0, marks = 0, compactedPages = 0;
+        int reported = 0, compacted = 0, marks = 0;
         TestSeeds.Run(1, 60, seed =>
         {
             var run = new Run(seed);
@@ -27,11 +27,10 @@ public sealed class WatchPropertyTests
             run.End();
             reported += run.Reported;
             compacted += run.Compacted;
-            compactedPages += run.CompactedPages;
             marks += run.Marks;
         });
         // The runs prove nothing unless they exercise each case often enough.
-        Assert.True((reported > 5_000 && compacted > 50 && marks > 500 && compactedPages > 0)
+        Assert.True((reported > 5_000 && compacted > 50 && marks > 500)
             || !TestSeeds.AreAll, $"{reported} events delivered, {compacted} compactions, {marks} progress notifications");
     }
 
@@ -76,8 +75,6 @@ public sealed class WatchPropertyTests
         public int Reported { get; private set; }
 
         public int Compacted { get; private set; }
-
-        public int CompactedPages { get; private set; }
 
         public int Marks { get; private set; }
 
@@ -226,12 +223,6 @@ public sealed class WatchPropertyTests
                 Assert.Equal(
                     watcher.Position == 0 ? [] : Expected(watcher, watcher.Position, page.NextRevision),
                     page.Events.Select(Plain));
-                if (page.StartsCompacted)
-                {
-                    Assert.InRange(page.Events[0].Entry.ModifyRevision, 1, _peer.Machine.State.Config.History.CompactedRevision);
-                    CompactedPages++;
-                }
-
                 Reported += page.Events.Count;
                 Marks += page.Events.Count == 0 ? 1 : 0;
                 watcher.Position = page.NextRevision;

@@ -183,6 +183,7 @@ public sealed class WatchTests
         _peer.CatchUp();
         Assert.Equal(42, _peer.Group.Config.History.CompactedRevision);
         Assert.Equal((ErrorCode.Ok, 20, 43L), (_peer.PageOf(next).Error, _peer.PageOf(next).Events.Count, _peer.PageOf(next).NextRevision));
+        Assert.True(_peer.PageOf(next).StartsCompacted);
         Assert.True(_peer.Waits(_peer.Submit(WatchedPeer.Prefix("large/", from: 43))));
     }
 
