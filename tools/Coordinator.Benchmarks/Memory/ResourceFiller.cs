@@ -192,7 +192,7 @@ internal sealed class ResourceFiller(string address, int uploads) : IAsyncDispos
         {
             await PutAsync($"stalled/{number}");
             waiting.Add(RequireAsync(SendAsync(HttpMethod.Post, "txn", TransactionOf($$"""{"get":"stalled/{{number}}"}"""))));
-            await Task.WhenAny(waiting[^1], Task.Delay(10));
+            await Task.Delay(10);
             await RequireAsync(SendAsync(HttpMethod.Delete, $"config/stalled/{number}"));
         }
 
