@@ -36,7 +36,7 @@ internal sealed record PostgresServer(string Folder, int Pid, string SocketFolde
     /// <summary>Creates a database, and returns its connection string.</summary>
     public async Task<string> CreateDatabaseAsync(string name, string template = "template1")
     {
-        await using NpgsqlConnection connection = new($"{ConnectionString("postgres")};Pooling=false");
+        await using NpgsqlConnection connection = new($"{ConnectionString("postgres")};Pooling=false;Command Timeout=600");
         await connection.OpenAsync();
         await using NpgsqlCommand create = new($"CREATE DATABASE \"{name}\" TEMPLATE \"{template}\"", connection);
         await create.ExecuteNonQueryAsync();
