@@ -21,6 +21,7 @@ internal sealed class GrainCallMessageChannel : IMessageChannel
     private long _sent;
     private long _received;
     private int _hasEnded;
+    private volatile Exception? _filterError;
 
     /// <summary>Creates a connection that a new connection grain serves.</summary>
     /// <param name="calls">Tracks the open connection and its pending grain calls.</param>
@@ -86,6 +87,7 @@ internal sealed class GrainCallMessageChannel : IMessageChannel
         }
         catch (Exception e) when (number == 0 && MightComeFromFilter(e))
         {
+            _filterError = e;
             throw FilterRejection(e);
         }
     }
@@ -100,6 +102,7 @@ internal sealed class GrainCallMessageChannel : IMessageChannel
         }
         catch (Exception e) when (_received == 0 && MightComeFromFilter(e))
         {
+            _filterError = e;
             throw FilterRejection(e);
         }
     }
@@ -119,8 +122,9 @@ internal sealed class GrainCallMessageChannel : IMessageChannel
 
     private void ThrowIfEnded()
     {
+        // A rejected send also ends the receive, and the client reports whichever failure arrives first.
         if (Volatile.Read(ref _hasEnded) != 0)
-            throw new IOException("The connection is closed.");
+            throw _filterError is { } cause ? FilterRejection(cause) : new IOException("The connection is closed.");
     }
 
     private bool TryEnd()
