@@ -78,7 +78,8 @@ internal sealed class BuildComparison(CompareOptions options, string baseline, C
     private void Report(string host)
     {
         Console.WriteLine($"The {host} host of this build, divided by the baseline:");
-        Console.WriteLine($"{"row",-20}{"workers",8}{"ops/s",9}{"baseline",9}{"failed",8}  {"throughput",-30}CPU time of the servers for each operation");
+        Console.WriteLine($"{"row",-20}{"workers",8}{"ops/s",9}{"baseline",9}{"other CPU %",13}{"baseline",9}{"failed",8}  "
+            + $"{"throughput",-30}CPU time of the servers for each operation");
         foreach (BenchmarkCase row in Rows)
         {
             BenchmarkTargetResult[] own = [.. _slices[row].Select(slice => slice.Own)], other = [.. _slices[row].Select(slice => slice.Other)];
@@ -86,6 +87,7 @@ internal sealed class BuildComparison(CompareOptions options, string baseline, C
             Console.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
                 $"{row.Name,-20}{row.Workers,8}{own.Average(one => one.OpsPerSecond),9:F0}{other.Average(one => one.OpsPerSecond),9:F0}"
+                + $"{100 * own.Average(one => one.OtherCores),13:F0}{100 * other.Average(one => one.OtherCores),9:F0}"
                 + $"{own.Concat(other).Sum(one => one.Failed),8}  {RatioOf(one => one.OpsPerSecond),-30}"
                 + $"{RatioOf(one => one.ProcessorSeconds[CoordinatorBenchmarkTarget.Silos])}"));
         }
