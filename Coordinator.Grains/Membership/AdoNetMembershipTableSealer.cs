@@ -24,6 +24,14 @@ internal static class AdoNetMembershipTableSealer
 
     private const string Constraint = "membership_has_moved_upgrade_this_server";
 
+    /// <summary>Updates only the heartbeat in a silo's own row. Returns a row if the silo's row was up to date.</summary>
+    public static string RenewSql { get; } =
+        $"""
+        UPDATE coordinator_orleans.member SET alive_at = greatest(alive_at, $6)
+        WHERE ctid = {MemberRowLookup.PlaceOf("$1", "$2", "$3", "$4")} AND status = $5
+        RETURNING set_config('synchronous_commit', 'off', true)
+        """;
+
     public static async Task<bool> IsSealedAsync(ConnectionSource tables, string cluster, CancellationToken cancellationToken)
     {
         await using PooledCommand read = tables.CreateCommand("SELECT version < 0 FROM coordinator_orleans.membership WHERE deployment = $1");
@@ -66,19 +74,17 @@ internal static class AdoNetMembershipTableSealer
         return rows.Count == 0 ? null : new(rows[0].Version, [.. rows.Select(row => row.Member).OfType<SiloMembershipRow>()], rows[0].UsesKeys);
     }
 
-    /// <summary>Updates only the heartbeat in a silo's own row, in a database that is known to be a voter.</summary>
-    /// <returns><see langword="false"/> if the caller must use <see cref="WriteHeartbeatAsync"/> instead.</returns>
-    public static async Task<bool> TryRenewHeartbeatAsync(MembershipDatabase database, string cluster, SiloMembershipRow own)
+    /// <summary>Returns the parameters of <see cref="RenewSql"/>.</summary>
+    public static object[] RenewValues(string cluster, SiloMembershipRow own)
     {
         SiloAddress silo = SiloAddress.FromParsableString(own.Silo);
-        return await database.ExecuteAsync(
-            $"""
-            UPDATE coordinator_orleans.member SET alive_at = greatest(alive_at, $6)
-            WHERE ctid = {MemberRowLookup.PlaceOf("$1", "$2", "$3", "$4")} AND status = $5
-            RETURNING set_config('synchronous_commit', 'off', true)
-            """,
-            cluster, silo.Endpoint.Address.ToString(), silo.Endpoint.Port, silo.Generation, (int)own.Status, own.AliveAt) == 1;
+        return [cluster, silo.Endpoint.Address.ToString(), silo.Endpoint.Port, silo.Generation, (int)own.Status, own.AliveAt];
     }
+
+    /// <summary>Runs <see cref="RenewSql"/>.</summary>
+    /// <returns><see langword="false"/> if the caller must use <see cref="WriteHeartbeatAsync"/> instead.</returns>
+    public static async Task<bool> TryRenewHeartbeatAsync(MembershipDatabase database, string cluster, SiloMembershipRow own) =>
+        await database.ExecuteAsync(RenewSql, RenewValues(cluster, own)) == 1;
 
     /// <summary>Writes a silo's own row, and deletes the rows of silos that have left.</summary>
     /// <param name="known">

@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text.Json;
-using Coordinator.Grains.Tables;
-using Coordinator.Peers.Storage.Connections;
 using Coordinator.Replica.Hosting.Registers;
 using Copy = Coordinator.Replica.Hosting.Registers.PaxosRegisterAcceptor<Coordinator.Grains.Membership.MembershipRegisterContent>;
 
@@ -18,13 +16,13 @@ namespace Coordinator.Grains.Membership;
 /// </remarks>
 internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> databases, string cluster)
 {
-    private const string OwnRow = "service = $1 AND grain_type = 'coordinator.membership'";
     private const string Durably = "RETURNING set_config('synchronous_commit', 'on', true)";
 
     private static readonly TimeSpan ContentionTimeout = TimeSpan.FromSeconds(10);
 
     private readonly ConcurrentDictionary<string, Copy> _copies = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, DateTime>> _heartbeats = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (byte[] Payload, Copy? Copy)> _parsed = new(StringComparer.Ordinal);
     private volatile PaxosRegisterValue<MembershipRegisterContent>? _recent;
 
     /// <summary>A recently read or written membership, or <see langword="null"/> if there is none.</summary>
@@ -64,21 +62,32 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
 
     /// <summary>Returns whether any database that responds contains a membership, even an unfinished one.</summary>
     public async Task<bool> ExistsAsync() =>
-        await MembershipDatabase.EachAsync(databases, one => ApplyAsync(one, copy => copy)).AnyAsync(one => one.Result?.Value?.Content.IsPlaceholder == false);
+        await MembershipDatabase.EachAsync(databases, one => ReadAndApplyAsync(one, copy => copy, heartbeat: null))
+            .AnyAsync(one => one.Result?.Value?.Content.IsPlaceholder == false);
 
     /// <summary>Reads or changes the register.</summary>
     /// <param name="change">Returns the new content, or its argument for a read. It can run several times.</param>
     /// <param name="voters">The voters to change to, or <see langword="null"/> to keep the voters.</param>
     /// <exception cref="IOException">No quorum confirmed the operation. A change may still take effect.</exception>
-    public async Task<MembershipRegisterContent> ChangeAsync(
-        Func<MembershipRegisterContent?, MembershipRegisterContent?> change, IReadOnlyDictionary<string, Guid>? voters, CancellationToken cancellationToken)
+    public Task<MembershipRegisterContent> ChangeAsync(
+        Func<MembershipRegisterContent?, MembershipRegisterContent?> change, IReadOnlyDictionary<string, Guid>? voters, CancellationToken cancellationToken) =>
+        RunAsync(change, voters, heartbeat: null, cancellationToken);
+
+    /// <summary>Reads the register. The same statements store a silo's heartbeat in a majority of the voters.</summary>
+    /// <exception cref="IOException">No quorum confirmed the operation.</exception>
+    public Task<MembershipRegisterContent> RenewAndReadAsync(SiloMembershipRow heartbeat, CancellationToken cancellationToken) =>
+        RunAsync(known => known, voters: null, heartbeat, cancellationToken);
+
+    private async Task<MembershipRegisterContent> RunAsync(
+        Func<MembershipRegisterContent?, MembershipRegisterContent?> change, IReadOnlyDictionary<string, Guid>? voters, SiloMembershipRow? heartbeat,
+        CancellationToken cancellationToken)
     {
         long startedAt = Stopwatch.GetTimestamp();
         while (true)
         {
             PaxosRegisterProposer<MembershipRegisterContent> attempt = new(databases.Count, Guid.NewGuid(), change, voters);
             while (attempt.IsRunning)
-                await RunPhaseAsync(attempt).WaitAsync(cancellationToken);
+                await RunPhaseAsync(attempt, heartbeat).WaitAsync(cancellationToken);
             if (attempt is { Phase: PaxosRegisterPhase.Succeeded, Value: { } value })
                 return value.Content.IsPlaceholder ? value.Content : (_recent = value).Content;
             TimeSpan elapsed = Stopwatch.GetElapsedTime(startedAt);
@@ -95,10 +104,10 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
         }
     }
 
-    private async Task RunPhaseAsync(PaxosRegisterProposer<MembershipRegisterContent> attempt)
+    private async Task RunPhaseAsync(PaxosRegisterProposer<MembershipRegisterContent> attempt, SiloMembershipRow? heartbeat)
     {
         (PaxosRegisterPhase phase, Func<Copy, Copy> request) = (attempt.Phase, attempt.Request);
-        await foreach ((MembershipDatabase database, Copy? copy) in MembershipDatabase.EachAsync(databases, one => ApplyAsync(one, request)))
+        await foreach ((MembershipDatabase database, Copy? copy) in MembershipDatabase.EachAsync(databases, one => ReadAndApplyAsync(one, request, heartbeat)))
         {
             attempt.Receive(database.Name, copy);
             if (attempt.Phase != phase)
@@ -106,51 +115,62 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
         }
     }
 
+    /// <summary>Applies a request, and returns only after a voter has also stored the heartbeat.</summary>
+    private async Task<Copy?> ReadAndApplyAsync(MembershipDatabase database, Func<Copy, Copy> request, SiloMembershipRow? heartbeat)
+    {
+        StoredMembershipCopy stored = heartbeat is not null && IsVoter(database)
+            ? await StoredMembershipCopy.RenewAndReadAsync(database, cluster, heartbeat)
+            : await StoredMembershipCopy.ReadAsync(database, cluster);
+        Copy? copy = await ApplyAsync(database, request, stored);
+
+        if (heartbeat is not null && !stored.IsRenewed && IsVoter(database))
+            await AdoNetMembershipTableSealer.WriteHeartbeatAsync(database, cluster, heartbeat, _recent!.Content, isVoter: true);
+        return copy;
+    }
+
     /// <returns>The copy after the request, or null if the database is a clone.</returns>
-    private async Task<Copy?> ApplyAsync(MembershipDatabase database, Func<Copy, Copy> request)
+    private async Task<Copy?> ApplyAsync(MembershipDatabase database, Func<Copy, Copy> request, StoredMembershipCopy stored)
     {
         while (true)
         {
-            byte[] stored = await ReadAsync(database);
-            Copy? before = Parse(stored);
+            _heartbeats[database.Name] = stored.Heartbeats;
+            Copy? before = ParseUnlessKnown(database, stored.Payload);
+
             // A clone has its source's ID but not its source's later promises, so it must not respond in that name.
             if (before?.FindCloneSource(database.Name) is not null)
             {
                 _copies[database.Name] = before;
                 return null;
             }
+
             Copy after = request(before ?? new Copy(Guid.NewGuid()));
-            if (ReferenceEquals(before, after) || await TryReplaceAsync(database, stored, after))
+            if (ReferenceEquals(before, after) || await TryReplaceAsync(database, stored.Payload, after))
             {
                 _copies[database.Name] = after;
                 return after;
             }
-        }
-    }
 
-    /// <summary>Reads the heartbeats and returns the stored copy, which is empty if the row is missing.</summary>
-    private async Task<byte[]> ReadAsync(MembershipDatabase database)
-    {
-        (byte[] copy, string[] silos, DateTime[] times) = (await database.QueryAsync(
-            $"""
-            SELECT coalesce((SELECT payload FROM coordinator_orleans.grain_state WHERE {OwnRow}), ''),
-                coalesce(array_agg({AdoNetMembershipTableSealer.SiloSql}), ARRAY[]::text[]), coalesce(array_agg(alive_at), ARRAY[]::timestamptz[])
-            FROM ({MemberRowLookup.All("$1")}) AS listed
-            """,
-            row => (row.GetFieldValue<byte[]>(0), row.GetFieldValue<string[]>(1), row.GetUtcTimes(2)), cluster))[0];
-        _heartbeats[database.Name] = silos.Zip(times).ToDictionary();
-        return copy;
+            stored = await StoredMembershipCopy.ReadAsync(database, cluster);
+        }
     }
 
     private async Task<bool> TryReplaceAsync(MembershipDatabase database, byte[] stored, Copy copy) => await database.ExecuteAsync(
         // A copy that was read before the database was emptied must not be inserted again under its old ID.
         stored.Length > 0
-            ? $"UPDATE coordinator_orleans.grain_state SET payload = $2, version = version + 1 WHERE {OwnRow} AND payload = $3 {Durably}"
+            ? $"UPDATE coordinator_orleans.grain_state SET payload = $2, version = version + 1 WHERE {StoredMembershipCopy.RowSql} AND payload = $3 {Durably}"
             : $"""
             INSERT INTO coordinator_orleans.grain_state AS s VALUES ($1, 'coordinator.membership', 0, 0, '', $2, 1)
             ON CONFLICT (service, grain_type, key0, key1, key_text) DO UPDATE SET payload = $2 WHERE coalesce(s.payload, '') = $3 {Durably}
             """,
         cluster, JsonSerializer.SerializeToUtf8Bytes(copy, MembershipJsonContext.Default.Copy), stored) == 1;
+
+    /// <summary>Each heartbeat reads the copies, which rarely change.</summary>
+    private Copy? ParseUnlessKnown(MembershipDatabase database, byte[] stored)
+    {
+        if (!_parsed.TryGetValue(database.Name, out (byte[] Payload, Copy? Copy) known) || !known.Payload.SequenceEqual(stored))
+            _parsed[database.Name] = known = (stored, Parse(stored));
+        return known.Copy;
+    }
 
     private static Copy? Parse(byte[] stored)
     {

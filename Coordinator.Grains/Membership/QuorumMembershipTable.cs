@@ -19,7 +19,7 @@ internal sealed class QuorumMembershipTable(MembershipStoreLocator store, IMembe
 
     private readonly Lock _gate = new();
     private DateTime _lastHeartbeat;
-    private (int Version, long At)? _lastCleanup;
+    private volatile FullWrite? _lastWrite;
 
     public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) =>
         store.HasMoved ? Task.CompletedTask : original.InitializeMembershipTableAsync(tryInitTableVersion, cancellationToken);
@@ -60,6 +60,22 @@ internal sealed class QuorumMembershipTable(MembershipStoreLocator store, IMembe
             await WriteHeartbeatAsync(store.Register.Recent?.Content ?? await ChangeAsync(known => known, cancellationToken), entry, cancellationToken);
     }
 
+    /// <summary>Renews this silo's heartbeat and reads the table, with one statement in each database.</summary>
+    /// <returns>Null if the heartbeat needs <see cref="UpdateIAmAliveAsync"/>, which also cleans up.</returns>
+    public async Task<MembershipTableData?> TryRenewAndReadAsync(MembershipEntry entry, CancellationToken cancellationToken)
+    {
+        if (store.Register.Recent?.Content is not { } known || IsFullWriteDue(known) || known.Find(own.ToParsableString()) is not { } row)
+            return null;
+
+        // A separate original database is not essential. Its heartbeats show other programs that it is in use,
+        // and a failure becomes its problem in the status.
+        row = WithHeartbeat(row, entry);
+        if (!store.Peers.Contains(store.Original))
+            RenewAsync(store.Original, row, known).Ignore();
+
+        return DataOf(await store.Register.RenewAndReadAsync(row, cancellationToken));
+    }
+
     public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion, default);
 
     public Task DeleteMembershipTableEntries(string clusterId) => DeleteMembershipTableEntriesAsync(clusterId, default);
@@ -82,13 +98,15 @@ internal sealed class QuorumMembershipTable(MembershipStoreLocator store, IMembe
         Func<MembershipRegisterContent, MembershipRegisterContent> change, CancellationToken cancellationToken) =>
         store.Register.ChangeAsync(known => known is null ? null : change(known), voters: null, cancellationToken);
 
-    private async Task<MembershipTableData> ReadRegisterAsync(CancellationToken cancellationToken)
-    {
-        MembershipRegisterContent stored = await ChangeAsync(known => known, cancellationToken);
-        return new MembershipTableData(
-            [.. stored.Members.Select(member => Tuple.Create(member.ToEntry(store.Register.HeartbeatOf(member.Silo)), TagOf(stored)))],
-            new TableVersion(stored.Version, TagOf(stored)));
-    }
+    private async Task<MembershipTableData> ReadRegisterAsync(CancellationToken cancellationToken) =>
+        DataOf(await ChangeAsync(known => known, cancellationToken));
+
+    private MembershipTableData DataOf(MembershipRegisterContent stored) => new(
+        [.. stored.Members.Select(member => Tuple.Create(member.ToEntry(store.Register.HeartbeatOf(member.Silo)), TagOf(stored)))],
+        new TableVersion(stored.Version, TagOf(stored)));
+
+    private bool IsFullWriteDue(MembershipRegisterContent known) =>
+        _lastWrite is not { } last || last.Version != known.Version || Stopwatch.GetElapsedTime(last.StartedAt) >= CleanupInterval;
 
     private async Task<bool> WriteRowAsync(MembershipEntry entry, bool isNew, TableVersion next, CancellationToken cancellationToken)
     {
@@ -110,31 +128,28 @@ internal sealed class QuorumMembershipTable(MembershipStoreLocator store, IMembe
     {
         if (known.Find(own.ToParsableString()) is not { } row)
             return Task.CompletedTask;
-        // Readers take the latest of several copies, so a heartbeat must increase even if the clock is set back.
-        lock (_gate)
-            row = row with { AliveAt = _lastHeartbeat = new[] { entry.IAmAliveTime, row.AliveAt, _lastHeartbeat.AddMilliseconds(1) }.Max() };
 
-        bool cleansUp = TryBeginCleanup(known.Version);
-        return store.WriteAsync(WriteToAsync).WaitAsync(cancellationToken);
-
-        async Task WriteToAsync(MembershipDatabase database)
-        {
-            bool isVoter = store.Register.IsVoter(database);
-            bool isRoutine = isVoter && !cleansUp;
-            if (!isRoutine || !await AdoNetMembershipTableSealer.TryRenewHeartbeatAsync(database, store.Cluster, row))
-                await AdoNetMembershipTableSealer.WriteHeartbeatAsync(database, store.Cluster, row, known, isVoter);
-        }
+        row = WithHeartbeat(row, entry);
+        _lastWrite = new FullWrite(known.Version, Stopwatch.GetTimestamp());
+        return store.WriteAsync(database => WriteToAsync(database, row, known)).WaitAsync(cancellationToken);
     }
 
-    private bool TryBeginCleanup(int version)
+    private Task WriteToAsync(MembershipDatabase database, SiloMembershipRow row, MembershipRegisterContent known) =>
+        AdoNetMembershipTableSealer.WriteHeartbeatAsync(database, store.Cluster, row, known, store.Register.IsVoter(database));
+
+    private async Task RenewAsync(MembershipDatabase database, SiloMembershipRow row, MembershipRegisterContent known)
+    {
+        if (!await AdoNetMembershipTableSealer.TryRenewHeartbeatAsync(database, store.Cluster, row))
+            await WriteToAsync(database, row, known);
+    }
+
+    // Readers take the latest of several copies, so a heartbeat must increase even if the clock is set back.
+    private SiloMembershipRow WithHeartbeat(SiloMembershipRow row, MembershipEntry entry)
     {
         lock (_gate)
-        {
-            if (_lastCleanup is { } last && last.Version == version && Stopwatch.GetElapsedTime(last.At) < CleanupInterval)
-                return false;
-
-            _lastCleanup = (version, Stopwatch.GetTimestamp());
-            return true;
-        }
+            return row with { AliveAt = _lastHeartbeat = new[] { entry.IAmAliveTime, row.AliveAt, _lastHeartbeat.AddMilliseconds(1) }.Max() };
     }
+
+    /// <summary>A heartbeat that wrote the whole row, and deleted the rows of silos that have left.</summary>
+    private sealed record FullWrite(int Version, long StartedAt);
 }

@@ -20,12 +20,13 @@ namespace Coordinator.Grains.Silos;
 /// </param>
 internal sealed class MembershipRollbackRepairer(IMembershipTable table, ILocalSiloDetails own, Func<ClusterMembershipSnapshot> currentView, ILogger log)
 {
-    public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
+    /// <param name="read">The first read of the table.</param>
+    public async Task<MembershipTableData> ReadAllAsync(Func<CancellationToken, Task<MembershipTableData>> read, CancellationToken cancellationToken)
     {
         // Get the current membership view before reading the table. In the opposite order, a concurrent membership
         // change would look like a rollback.
         ClusterMembershipSnapshot view = currentView();
-        MembershipTableData stored = await table.ReadAllAsync(cancellationToken);
+        MembershipTableData stored = await read(cancellationToken);
         MemberStatus status = view.Members.GetValueOrDefault(own.SiloAddress)?.Status ?? MemberStatus.None;
         if (status.IsTerminating() || !(HasLostJoin(stored, status) || (stored.TryGet(own.SiloAddress) is not null && IsBehind(stored, view))))
             return stored;

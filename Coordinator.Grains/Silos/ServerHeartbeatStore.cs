@@ -16,13 +16,7 @@ internal sealed class ServerHeartbeatStore(IMembershipTable table, MembershipHea
 
     public async Task<HeartbeatReadResult> ExchangeAsync(CancellationToken cancellationToken)
     {
-        MembershipTableData listed = await LimitAsync(
-            async limit =>
-            {
-                await ((SkewTolerantMembershipTable)table).WriteHeartbeatAsync(Now, limit);
-                return await table.ReadAllAsync(limit);
-            },
-            cancellationToken);
+        MembershipTableData listed = await LimitAsync(limit => ((SkewTolerantMembershipTable)table).ExchangeHeartbeatsAsync(Now, limit), cancellationToken);
         bool isDead = listed.TryGet(own.SiloAddress)?.Item1.Status == MemberStatus.Dead;
         return new HeartbeatReadResult(
             [.. listed.Members.Select(row => row.Item1)

@@ -1,3 +1,4 @@
+using Coordinator.Grains.Membership;
 using Orleans;
 using Orleans.Runtime;
 
@@ -46,8 +47,7 @@ internal sealed class SkewTolerantMembershipTable(
     public async Task<MembershipTableData> ReadRowAsync(SiloAddress key, CancellationToken cancellationToken) =>
         Report(await table.ReadRowAsync(key, cancellationToken), isWhole: false);
 
-    public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken) =>
-        Detached.IsCancellationRequested ? _lastRead : _lastRead = Report(await rollback.ReadAllAsync(cancellationToken), isWhole: true);
+    public Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken) => ReadWithAsync(table.ReadAllAsync, cancellationToken);
 
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken) =>
         Detached.IsCancellationRequested ? Task.FromResult(true)
@@ -61,8 +61,9 @@ internal sealed class SkewTolerantMembershipTable(
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) =>
         HeartbeatTimeout is null ? table.UpdateIAmAliveAsync(entry, cancellationToken) : Task.CompletedTask;
 
-    public Task WriteHeartbeatAsync(DateTime now, CancellationToken cancellationToken) =>
-        table.UpdateIAmAliveAsync(new MembershipEntry { SiloAddress = own.SiloAddress, IAmAliveTime = now }, cancellationToken);
+    /// <summary>Writes this silo's heartbeat, and reads the table.</summary>
+    public Task<MembershipTableData> ExchangeHeartbeatsAsync(DateTime now, CancellationToken cancellationToken) =>
+        ReadWithAsync(token => WriteAndReadAsync(new MembershipEntry { SiloAddress = own.SiloAddress, IAmAliveTime = now }, token), cancellationToken);
 
     public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion, default);
 
@@ -80,6 +81,18 @@ internal sealed class SkewTolerantMembershipTable(
         UpdateRowAsync(entry, etag, tableVersion, default);
 
     public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, default);
+
+    private async Task<MembershipTableData> ReadWithAsync(Func<CancellationToken, Task<MembershipTableData>> read, CancellationToken cancellationToken) =>
+        Detached.IsCancellationRequested ? _lastRead : _lastRead = Report(await rollback.ReadAllAsync(read, cancellationToken), isWhole: true);
+
+    private async Task<MembershipTableData> WriteAndReadAsync(MembershipEntry heartbeat, CancellationToken cancellationToken)
+    {
+        if (table is QuorumMembershipTable quorum && await quorum.TryRenewAndReadAsync(heartbeat, cancellationToken) is { } read)
+            return read;
+
+        await table.UpdateIAmAliveAsync(heartbeat, cancellationToken);
+        return await table.ReadAllAsync(cancellationToken);
+    }
 
     private MembershipTableData Report(MembershipTableData stored, bool isWhole)
     {

@@ -182,22 +182,57 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
         Assert.True(await TryInsertAsync(foreign, 3));
     }
 
-    [Fact]
-    public async Task Each_heartbeat_is_visible_to_another_silo_also_after_its_row_was_deleted()
+    [Theory]
+    [InlineData("a", "b")]
+    [InlineData("c", "a")]
+    [InlineData(null, "b")]
+    public async Task Each_heartbeat_is_visible_to_another_silo_also_after_its_row_was_deleted(string? writerLacks, string readerLacks)
     {
-        (MembershipStoreLocator store, IMembershipTable writer) = await JoinAsync(1);
+        MembershipStoreLocator store = (await JoinAsync(1)).Store;
         await store.MoveAsync(default);
-        (_, IMembershipTable reader) = await JoinAsync(2);
+        (_, IMembershipTable reader) = await JoinAsync(2, without: readerLacks);
+        (_, IMembershipTable writer) = await JoinAsync(3, without: writerLacks);
         DateTime start = DateTime.UtcNow.Date.AddDays(2);
 
         for (int beat = 0; beat < 6; beat++)
         {
             foreach (MembershipDatabase database in beat == 3 ? store.Peers : [])
                 await database.ExecuteAsync("DELETE FROM coordinator_orleans.member");
-            await writer.UpdateIAmAliveAsync(new MembershipEntry { SiloAddress = Address(1), IAmAliveTime = start.AddSeconds(beat) }, default);
+            MembershipTableData own = await RenewAsync(writer, 3, start.AddSeconds(beat));
 
-            Assert.Equal(start.AddSeconds(beat), (await reader.ReadAllAsync(default)).TryGet(Address(1))!.Item1.IAmAliveTime);
+            Assert.Equal(3, own.Members.Count);
+            Assert.Equal(start.AddSeconds(beat), (await reader.ReadAllAsync(default)).TryGet(Address(3))!.Item1.IAmAliveTime);
         }
+    }
+
+    [Fact]
+    public async Task A_routine_heartbeat_fails_if_a_majority_of_the_databases_cannot_store_it()
+    {
+        MembershipStoreLocator store = (await JoinAsync(1)).Store;
+        await store.MoveAsync(default);
+        (_, IMembershipTable writer) = await JoinAsync(2);
+        foreach (MembershipDatabase database in store.Peers.Skip(1))
+            await database.ExecuteAsync("ALTER TABLE coordinator_orleans.member ADD CHECK (false) NOT VALID");
+
+        await Assert.ThrowsAsync<IOException>(() => RenewAsync(writer, 2, DateTime.UtcNow));
+    }
+
+    [Fact]
+    public async Task A_routine_heartbeat_also_reaches_an_original_database_without_a_peer()
+    {
+        string original = server.ConnectionString(await server.CreateDatabaseAsync());
+        await using MembershipStoreLocator store = new(original, _databases, Cluster);
+        await store.OpenAsync(NullLogger.Instance, default);
+        QuorumMembershipTable table = new(store, OriginalTable(original), Address(1));
+        await table.InitializeMembershipTableAsync(true, default);
+        Assert.True(await TryInsertAsync(table, 1));
+        await store.MoveAsync(default);
+        DateTime now = DateTime.UtcNow.Date.AddDays(2);
+
+        await RenewAsync(table, 1, now);
+
+        await TestWaits.UntilAsync(
+            async () => await store.Original.ExecuteAsync("SELECT FROM coordinator_orleans.member WHERE alive_at = $1", now) == 1, "the heartbeat");
     }
 
     [Fact]
@@ -261,6 +296,18 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
         IAmAliveTime = DateTime.UtcNow,
     };
 
+    /// <summary>Writes a routine heartbeat. A full write that is due comes first, and has the previous time.</summary>
+    private static async Task<MembershipTableData> RenewAsync(IMembershipTable table, int silo, DateTime now)
+    {
+        MembershipEntry heartbeat = new() { SiloAddress = Address(silo), IAmAliveTime = now };
+        while (true)
+        {
+            if (await ((QuorumMembershipTable)table).TryRenewAndReadAsync(heartbeat, default) is { } read)
+                return read;
+            await table.UpdateIAmAliveAsync(new MembershipEntry { SiloAddress = Address(silo) }, default);
+        }
+    }
+
     private static async Task<bool> TryInsertAsync(IMembershipTable table, int silo) =>
         await table.InsertRowAsync(Entry(silo), (await table.ReadAllAsync(default)).Version.Next(), default);
 
@@ -281,9 +328,10 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
         return (store, table);
     }
 
-    private AdoNetClusteringTable OriginalTable() => ActivatorUtilities.CreateInstance<AdoNetClusteringTable>(new ServiceCollection().AddLogging()
+    private AdoNetClusteringTable OriginalTable(string? database = null) => ActivatorUtilities.CreateInstance<AdoNetClusteringTable>(new ServiceCollection()
+        .AddLogging()
         .Configure<ClusterOptions>(options => options.ClusterId = Cluster)
         .Configure<AdoNetClusteringSiloOptions>(options =>
-            (options.Invariant, options.ConnectionString) = (OrleansTables.Invariant, OrleansTables.ConnectionString(_databases["a"]) + ";Pooling=false"))
+            (options.Invariant, options.ConnectionString) = (OrleansTables.Invariant, OrleansTables.ConnectionString(database ?? _databases["a"]) + ";Pooling=false"))
         .BuildServiceProvider());
 }
