@@ -25,7 +25,7 @@ public sealed class CompactConnectionsTests(PostgresServer server) : StorageTest
         await UntilAsync(IsBlocked);
 
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, entries: Entry(11))).WaitAsync(WaitTimeout));
-        Assert.Equal(peer.Epoch, (await database.ReadEpochsAsync().WaitAsync(WaitTimeout))?.EpochOf(peer.Key));
+        Assert.Equal(peer.Epoch, (await database.ReadEpochAsync(Key(1)).WaitAsync(WaitTimeout))?.EpochOf(peer.Key));
 
         await ExecuteAsync("COMMIT");
         Assert.DoesNotContain(false, await Task.WhenAll(chunks));
@@ -41,7 +41,7 @@ public sealed class CompactConnectionsTests(PostgresServer server) : StorageTest
         Task<WriteOutcome> write = database.WriteAsync(Write(peer, entries: Entry(11)));
         await UntilAsync(IsBlocked);
 
-        Assert.Equal(peer.Epoch, (await database.ReadEpochsAsync().WaitAsync(WaitTimeout))?.EpochOf(peer.Key));
+        Assert.Equal(peer.Epoch, (await database.ReadEpochAsync(Key(1)).WaitAsync(WaitTimeout))?.EpochOf(peer.Key));
         Assert.True(await database.WriteSnapshotChunkAsync(peer.Key, peer.Epoch, 2, 0, SnapshotData, default).WaitAsync(WaitTimeout));
 
         await ExecuteAsync("COMMIT");
@@ -53,7 +53,7 @@ public sealed class CompactConnectionsTests(PostgresServer server) : StorageTest
     {
         PeerDatabase database = await OpenCompactAsync();
         await database.WriteAsync(Write(await ActivateAsync(database), entries: Entry(11)));
-        await database.ReadEpochsAsync();
+        await database.ReadEpochAsync(Key(1));
 
         await database.CloseIdleAsync();
 

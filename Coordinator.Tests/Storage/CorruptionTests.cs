@@ -130,7 +130,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
         Assert.Equal(
             new ActivationResult.Missing(), await database.ActivateAsync(Key(1), "test", CancellationToken.None));
         Assert.Equal(new ActivationResult.Missing(), await ReactivateAsync(database, peer));
-        Assert.Null((await database.ReadEpochsAsync())!.EpochOf(Key(1)));
+        Assert.Null((await database.ReadEpochAsync(Key(1)))!.EpochOf(Key(1)));
     }
 
     [Theory]

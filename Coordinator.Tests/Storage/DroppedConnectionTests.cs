@@ -19,7 +19,7 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(WithShortTimeout(Options(proxy.Port)) with { IsCompact = true });
         LoadedPeer peer = await WriteUntilCommittedAsync(database, await ActivateAsync(database));
-        await UntilAsync(async () => await database.ReadEpochsAsync() is not null, "an epoch read");
+        await UntilAsync(async () => await database.ReadEpochAsync(Key(1)) is not null, "an epoch read");
         await database.ReadClusterAsync(default);
 
         proxy.HoldRequests();
@@ -29,7 +29,7 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         Assert.False(database.Health.Available);
         await chunk.WaitAsync(WaitTimeout);
         await WriteUntilCommittedAsync(database, await ReactivatedAsync(database, peer));
-        await UntilAsync(async () => await database.ReadEpochsAsync() is not null, "an epoch read");
+        await UntilAsync(async () => await database.ReadEpochAsync(Key(1)) is not null, "an epoch read");
         Assert.Null(database.Outage.Problem);
     }
 
@@ -42,14 +42,14 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check");
         LoadedPeer earlier = await ActivateAsync(database);
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(earlier)));
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
         await ActivateAsync(database, peer: 2);
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(earlier, 2)));
 
         await EndConnectionsAsync();
         LoadedPeer later = await ActivateAsync(database, peer: 2);
 
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(later)));
         Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(earlier, 3)));
     }
@@ -60,11 +60,11 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         using RecordedLog log = new();
         PeerDatabase database = await OpenAsync(DirectOptions() with { CheckInterval = TimeSpan.FromHours(1) }, logs: log);
         await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check");
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
 
         await EndConnectionsAsync();
 
-        Assert.Null(await database.ReadEpochsAsync());
+        Assert.Null(await database.ReadEpochAsync(Key(1)));
         Assert.DoesNotContain(log.Lines, line => line.Id == 2011);
     }
 
@@ -139,7 +139,7 @@ public sealed class DroppedConnectionTests(PostgresServer server) : StorageTest(
         await OnUpdateAsync("RAISE disk_full");
 
         Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer)));
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
         Assert.Contains("disk is full", database.Outage.Problem, StringComparison.Ordinal);
 
         await ExecuteAsync("DROP FUNCTION public.fault CASCADE");

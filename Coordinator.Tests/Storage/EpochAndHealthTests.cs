@@ -16,20 +16,16 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(50);
 
     [Fact]
-    public async Task One_read_returns_the_epochs_of_all_peers()
+    public async Task Concurrent_reads_return_the_epoch_of_each_peer()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await ActivateAsync(database, 2);
         await ActivateAsync(database, 2);
         await ActivateAsync(database, 3);
 
-        EpochReading reading = (await database.ReadEpochsAsync())!;
-
-        Assert.Equal([0, 2, 1], Enumerable.Range(1, 3).Select(peer => reading.EpochOf(Key(peer))));
-        Assert.Null(reading.EpochOf(Key(4)));
         int[] peers = [1, 2, 2, 3, 4];
-        long?[] single = await Task.WhenAll(peers.Select(async peer => (await database.ReadEpochAsync(Key(peer)))!.EpochOf(Key(peer))));
-        Assert.Equal([0, 2, 2, 1, null], single);
+        long?[] epochs = await Task.WhenAll(peers.Select(async peer => (await database.ReadEpochAsync(Key(peer)))!.EpochOf(Key(peer))));
+        Assert.Equal([0, 2, 2, 1, null], epochs);
     }
 
     [Fact]
@@ -38,7 +34,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
         await ActivateAsync(database);
-        await database.ReadEpochsAsync();
+        await database.ReadEpochAsync(Key(1));
         await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check, which also goes through the proxy");
         long responded = proxy.ResponseBytes;
 
@@ -60,13 +56,13 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     {
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
-        await database.ReadEpochsAsync();
+        await database.ReadEpochAsync(Key(1));
         proxy.HoldResponses();
-        Task<EpochReading?> reading = database.ReadEpochsAsync();
+        Task<EpochReading?> reading = database.ReadEpochAsync(Key(1));
         proxy.CutClients();
 
         Assert.Null(await reading);
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
     }
 
     [Fact]
@@ -83,7 +79,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
             Assert.Contains("full_page_writes", database.Health.Refusals[0], StringComparison.Ordinal);
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
             Assert.IsType<ActivationResult.Unavailable>(await ReactivateAsync(database, peer));
-            Assert.Null(await database.ReadEpochsAsync());
+            Assert.Null(await database.ReadEpochAsync(Key(1)));
             await Assert.ThrowsAsync<DatabaseRefusedException>(() => OpenAsync());
         }
         finally
@@ -148,11 +144,11 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
 
         await Task.Delay(2_500);
 
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
     }
 

@@ -223,7 +223,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         Assert.True(outcome is WriteOutcome.Unknown or WriteOutcome.Failed, $"{signal}: {outcome}");
         Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, number, null, Entry(index))));
         Assert.IsType<ActivationResult.Unavailable>(await ReactivateAsync(database, peer, acknowledged.Count));
-        Assert.Null(await database.ReadEpochsAsync());
+        Assert.Null(await database.ReadEpochAsync(Key(1)));
 
         await Server.StartAsync();
         LoadedPeer again = await ReactivatedAsync(database, peer, acknowledged.Count);

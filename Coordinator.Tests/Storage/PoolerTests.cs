@@ -164,13 +164,13 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
     {
         PostgresProxy proxy = new(Server.SocketPath);
         PeerDatabase database = await OpenAsync(Through(await StartPoolerAsync(proxy: proxy)) with { WriteTimeout = TimeSpan.FromMilliseconds(200) });
-        await UntilAsync(async () => await database.ReadEpochsAsync() is not null, "an epoch read");
+        await UntilAsync(async () => await database.ReadEpochAsync(Key(1)) is not null, "an epoch read");
 
         await proxy.DisposeAsync();
 
         // The first query waits in the pooler. PgBouncer rejects the later ones with an error of its own.
         await UntilAsync(
-            async () => await database.ReadEpochsAsync() is null && database.Outage.Description is { } outage
+            async () => await database.ReadEpochAsync(Key(1)) is null && database.Outage.Description is { } outage
                 && outage.Contains("server_login_retry = 1", StringComparison.Ordinal) && !outage.Contains("free backend", StringComparison.Ordinal),
             "the remedy");
     }
@@ -261,7 +261,7 @@ public sealed class PoolerTests(PostgresServer server) : StorageTest(server)
         LoadedPeer peer = Activated(await ReactivateAsync(database, await ActivateAsync(database)));
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
         Assert.True(await database.WriteSnapshotChunkAsync(Key(9), 1, 1, 0, SnapshotData, CancellationToken.None));
         await database.DeleteSnapshotsExceptAsync(peer.Key, peer.Snapshot.Pointer, CancellationToken.None);
         var addition = new PeerAddition(Key(2), Guid.NewGuid(), Guid.NewGuid(), StaysLearner: false);

@@ -39,7 +39,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
         try
         {
             await ReconfigureAsync(ReadOnly, "on");
@@ -99,7 +99,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         PeerDatabase database = await OpenBootstrappedAsync(Options() with { ConnectionString = hosts, Login = login, CheckInterval = Often });
         LoadedPeer peer = await ActivateAsync(database);
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
         await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first check");
         long blue = database.Health.System;
         string dump = await Server.DumpAsync(Database);
@@ -116,7 +116,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
         peer = Activated(await ReactivateAsync(database, peer, 1));
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(12))));
-        Assert.Equal(peer.Epoch, (await database.ReadEpochsAsync())?.EpochOf(peer.Key));
+        Assert.Equal(peer.Epoch, (await database.ReadEpochAsync(Key(1)))?.EpochOf(peer.Key));
         Assert.Equal(1, await QueryAsync<long>("SELECT max(write_seq) FROM coordinator.peer"));
     }
 
@@ -130,7 +130,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         PeerDatabase database = await OpenAsync(Options(), time);
         LoadedPeer peer = await ActivateAsync(database);
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
-        Assert.NotNull(await database.ReadEpochsAsync());
+        Assert.NotNull(await database.ReadEpochAsync(Key(1)));
         await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first check");
 
         await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");

@@ -85,7 +85,7 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     {
         while (!_reads)
         {
-            _reads = await database.ReadEpochsAsync() is not null;
+            _reads = await database.ReadEpochAsync(new PeerKey(0, new PeerId(1))) is not null;
         }
     }
 

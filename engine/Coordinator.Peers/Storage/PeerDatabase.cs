@@ -444,12 +444,9 @@ internal sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Reads all epochs with a SELECT that starts after this call and is shared by all waiting callers (safety rule 6).
-    /// Returns <see langword="null"/> if the database is unavailable.
+    /// Reads a peer's epoch with a SELECT that starts after this call and is shared by all waiting callers (safety
+    /// rule 6). Returns <see langword="null"/> if the database is unavailable.
     /// </summary>
-    public Task<EpochReading?> ReadEpochsAsync() => _epochs.ReadAsync(key: null, ended: null);
-
-    /// <summary>Reads like <see cref="ReadEpochsAsync"/>, but the result can omit all other peers.</summary>
     /// <param name="ended">
     /// Receives the result before the task completes, without the thread pool. It must neither block nor throw.
     /// </param>

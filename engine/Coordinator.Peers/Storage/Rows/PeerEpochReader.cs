@@ -15,14 +15,13 @@ namespace Coordinator.Peers.Storage.Rows;
 /// </remarks>
 internal sealed class PeerEpochReader : IAsyncDisposable
 {
-    // Reads the given peers, or all peers if none is given. A missing peer still yields a row, so that a standby is
-    // never mistaken for a primary that lacks the peer.
+    // A missing peer still yields a row, so that a standby is never mistaken for a primary that lacks the peer.
+    // Unlike in FROM, unnest in a select list needs no temporary store.
     private static readonly string Sql =
         $"""
-        SELECT *, current_setting('transaction_read_only')::boolean, {PostgresSessionConfigurator.ServerStart} FROM (
-            SELECT w.group_id, w.peer_id, ({PeerRowLookup.Sql("p.epoch", "w.group_id", "w.peer_id")})
-            FROM unnest($1::int[], $2::bigint[]) AS w (group_id, peer_id)
-            UNION ALL SELECT group_id, peer_id, epoch FROM coordinator.peer WHERE cardinality($1::int[]) = 0) AS epochs
+        SELECT w.group_id, w.peer_id, ({PeerRowLookup.Sql("p.epoch", "w.group_id", "w.peer_id")}),
+            current_setting('transaction_read_only')::boolean, {PostgresSessionConfigurator.ServerStart}
+        FROM (SELECT unnest($1::int[]) AS group_id, unnest($2::bigint[]) AS peer_id) AS w
         """;
 
     private readonly DatabaseConnectionPool _connections;
@@ -41,8 +40,8 @@ internal sealed class PeerEpochReader : IAsyncDisposable
         _waiting = new WorkQueue<PendingRead>(threads, ReadForWaiting);
     }
 
-    /// <param name="key">The peer that the result must include, or <see langword="null"/> for all peers.</param>
-    public Task<EpochReading?> ReadAsync(PeerKey? key, Action<EpochReading?>? ended)
+    /// <param name="key">The peer that the result must include.</param>
+    public Task<EpochReading?> ReadAsync(PeerKey key, Action<EpochReading?>? ended)
     {
         var pending = new PendingRead(key, ended);
         if (!_waiting.TryAdd(pending))
@@ -71,7 +70,7 @@ internal sealed class PeerEpochReader : IAsyncDisposable
         List<PendingRead> served = [];
         while (_waiting.TryTake(out PendingRead? pending))
             served.Add(pending);
-        EpochReading? reading = TryRead(served.Exists(read => read.Key is null) ? [] : [.. served.Select(read => read.Key!.Value).Distinct()]);
+        EpochReading? reading = TryRead([.. served.Select(read => read.Key).Distinct()]);
         foreach (PendingRead pending in served)
             pending.Complete(reading);
     }
@@ -191,11 +190,11 @@ internal sealed class PeerEpochReader : IAsyncDisposable
         }
     }
 
-    private sealed class PendingRead(PeerKey? key, Action<EpochReading?>? ended)
+    private sealed class PendingRead(PeerKey key, Action<EpochReading?>? ended)
     {
         private readonly TaskCompletionSource<EpochReading?> _reading = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        public PeerKey? Key => key;
+        public PeerKey Key => key;
 
         public Task<EpochReading?> Reading => _reading.Task;
 
