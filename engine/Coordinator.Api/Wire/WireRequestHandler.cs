@@ -157,7 +157,7 @@ internal sealed class WireRequestHandler(
                 return;
             }
 
-            await outbox.WhenRoomAsync(() => Send(request, response, bytes, room?.Detach() ?? transactionResult), request.Token);
+            await SendLargeAsync(request, response, bytes, room, transactionResult);
             // The send queue now owns the reservation.
             transactionResult = null;
         }
@@ -175,6 +175,10 @@ internal sealed class WireRequestHandler(
                 EndTransaction();
         }
     }
+
+    // A separate method, so that small responses do not allocate the closure.
+    private Task SendLargeAsync(PendingRequest request, ServerFrame response, int bytes, WireResultReservation? room, ResponseMemoryBudget.Share? result) =>
+        outbox.WhenRoomAsync(() => Send(request, response, bytes, room?.Detach() ?? result), request.Token);
 
     private static ResponseMemoryBudget CreateRoom(HttpInterfaceOptions options) =>
         new(Math.Min(options.OutgoingBytesMax, options.Memory.Heap.ResponseBytes / 4));

@@ -58,12 +58,12 @@ internal partial class GroupGateway
     private Task<QueryResponse> ListLocallyAsync(Query query, PeerLoop peer, CancellationToken abandoned) =>
         peer.Listings.RunAsync(query.Serializable, () => QueryLocallyAsync(query, peer, abandoned), abandoned);
 
-    private async Task<QueryResponse> QueryLocallyAsync(Query query, PeerLoop peer, CancellationToken abandoned)
+    private Task<QueryResponse> QueryLocallyAsync(Query query, PeerLoop peer, CancellationToken abandoned)
     {
         var future = new AwaitableQuery(query);
         return peer.TryPost(future)
-            ? await future.Response.WaitAsync(abandoned)
-            : new QueryResponse { Position = EmptyPosition(), Error = FullCode, Message = OverloadedText };
+            ? future.Response.WaitAsync(abandoned)
+            : Task.FromResult(new QueryResponse { Position = EmptyPosition(), Error = FullCode, Message = OverloadedText });
     }
 
     private async Task<KeepAliveResponse> KeepAliveAsync(SessionKeepAlive request, RequestOrigin origin, CancellationToken abandoned)
