@@ -82,7 +82,8 @@ static int Usage()
                                                    stages, messages, thread handoffs and context switches
           raft [--seconds N]                       the Raft core in memory with three nodes and 128-byte entries, batched and
                                                    one entry at a time
-          compare idle [--seconds N] [--etcd FILE] CPU time of three idle servers and their databases, alongside etcd, for N seconds (default 60)
+          compare idle [--rest N] [--seconds N] [--etcd FILE]
+                                                   CPU time of three idle servers and their databases, alongside etcd, after a rest (default 60 s each)
           links [--seconds N]                      one loopback link between two silos: heartbeats, and appends of 128 bytes
                                                    and 64 KiB
           idle [--groups N] [--seconds N]          CPU time and memory of three idle silos, with one group and with N groups

@@ -12,6 +12,7 @@ namespace Coordinator.Benchmarks.Compare;
 internal static class IdleComparison
 {
     private static readonly NumberOption Seconds = new("--seconds", Default: 60, Min: 5, Max: 3_600);
+    private static readonly NumberOption Rest = new("--rest", Default: 60, Min: 0, Max: 86_400);
     private static readonly BenchmarkCase WarmUpRow = new("lock", 16);
     private static readonly TimeSpan WarmUpTime = TimeSpan.FromSeconds(15);
 
@@ -26,13 +27,15 @@ internal static class IdleComparison
         string etcd = EtcdCluster.Program;
         if (words is [.. string[] others, "--etcd", string program])
             (words, etcd) = (others, program);
-        if (Seconds.Parse("compare idle", words) is not { } seconds)
+
+        int restWords = words is ["--rest", _, ..] ? 2 : 0;
+        if (Rest.Parse("compare idle", words[..restWords]) is not { } rest || Seconds.Parse("compare idle", words[restWords..]) is not { } seconds)
             return 2;
 
-        return await StopSignals.RunAsync(stopped => CompareAsync(etcd, baseline, TimeSpan.FromSeconds(seconds), stopped));
+        return await StopSignals.RunAsync(stopped => CompareAsync(etcd, baseline, TimeSpan.FromSeconds(rest), TimeSpan.FromSeconds(seconds), stopped));
     }
 
-    private static async Task<int> CompareAsync(string etcdProgram, string? baseline, TimeSpan duration, CancellationToken stopped)
+    private static async Task<int> CompareAsync(string etcdProgram, string? baseline, TimeSpan rest, TimeSpan duration, CancellationToken stopped)
     {
         ProcessUsageReader.KeepTieredCompilerThreads();
         await using EtcdCluster etcd = await EtcdCluster.StartAsync(etcdProgram, stopped);
@@ -47,8 +50,9 @@ internal static class IdleComparison
         foreach (IBenchmarkTarget system in systems)
             await WorkloadRunner.WarmUpAsync(system, WarmUpRow, WarmUpTime, stopped);
 
-        // Let the JIT compiler and the databases complete the work that the load has caused.
-        await Task.Delay(duration, stopped);
+        // Let the JIT compiler and the databases complete the work that the load has caused. Work that runs once a
+        // second is optimized only after half an hour.
+        await Task.Delay(rest, stopped);
         await MeasureAsync("No client", systems, Task.Delay(duration, stopped));
 
         await using CoordinatorClient holder = new(await own.ClientOptionsAsync("benchmark", stopped));
