@@ -28,9 +28,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log, ExpandedDoc
     private readonly Dictionary<string, Used> _used = new(StringComparer.Ordinal);
 
     /// <summary>The stored entries, with each invalid value replaced by the previous valid value.</summary>
-    public IEnumerable<ConfigEntry> Entries => _entries.Values
-        .Select(entry => _used.TryGetValue(entry.Key, out Used? used) ? used.Entry : entry)
-        .OrderBy(entry => entry.Key, StringComparer.Ordinal);
+    public IEnumerable<ConfigEntry> Entries => UnorderedEntries.OrderBy(entry => entry.Key, StringComparer.Ordinal);
 
     /// <summary>
     /// The entries that are invalid or look like malformed JSON, and that have no valid previous value.
@@ -49,6 +47,8 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log, ExpandedDoc
 
     /// <summary>Whether any entry has changed since the last merge.</summary>
     public bool IsChanged { get; private set; }
+
+    private IEnumerable<ConfigEntry> UnorderedEntries => _entries.Values.Select(entry => FindUsed(entry.Key) ?? entry);
 
     /// <summary>Replaces all entries.</summary>
     public void Replace(IReadOnlyCollection<ConfigEntry> entries)
@@ -135,7 +135,7 @@ internal sealed class SettingsByKeyIndex(string prefix, ILogger log, ExpandedDoc
             Overrides = FeatureFlagOverride.ReadAll(all.Select(used => used.Entry), prefix),
             WithoutFalseKeys = new(() => MergeWithoutFalseKeys(all, prefix)),
         };
-        foreach (ConfigEntry entry in MergedSettings.InEffect(Entries, prefix))
+        foreach (ConfigEntry entry in MergedSettings.InEffect(UnorderedEntries, prefix))
         {
             if (_used.TryGetValue(entry.Key, out Used? used))
                 merged.Take(used.Setting);

@@ -49,6 +49,12 @@ internal sealed class ConfigurationSourcePreview
 
     public IEnumerable<string> ChangedKeys => _changes.Select(change => change.Key);
 
+    /// <summary>The settings of <see cref="PathsChangedBy"/> for all changed keys.</summary>
+    public IReadOnlySet<string> ChangedPaths => field ??= ChangedKeys.SelectMany(PathsChangedBy).ToHashSet(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>Whether the validation has so far read the value of every changed setting.</summary>
+    public bool HasReadAllChanges => ChangedPaths.All(path => Reads.UseOf(path) != SettingUsage.NotRead);
+
     /// <summary>How the application uses each changed key, which is the weakest evidence among its settings.</summary>
     public IEnumerable<(string Key, SettingUsage Use)> Uses => ChangedKeys.Select(key => (key, PathsChangedBy(key).Min(UseOfPath)));
 

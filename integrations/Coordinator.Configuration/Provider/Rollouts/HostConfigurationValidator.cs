@@ -80,9 +80,14 @@ internal sealed class HostConfigurationValidator(
     {
         if (previews.Select(preview => preview.Unreadable).FirstOrDefault(text => text is not null) is { } unreadable)
             return new ValidationResult(ValidationErrorRedactor.RedactQuotes(unreadable));
-        // A problem that exists without the changes causes only a warning, so that a repair can take several steps.
-        IReadOnlyList<OptionsProblem> before = await options.FindProblemsAsync(previews, source => source.Before).ConfigureAwait(false);
+
         IReadOnlyList<OptionsProblem> after = await options.FindProblemsAsync(previews, source => source.After).ConfigureAwait(false);
+
+        // A problem that exists without the changes causes only a warning, so that a repair can take several steps.
+        // The current settings also show whether the options read an item that the changes delete.
+        bool needsComparison = after.Count > 0 || !previews.All(preview => preview.HasReadAllChanges);
+        IReadOnlyList<OptionsProblem> before = needsComparison ? await options.FindProblemsAsync(previews, source => source.Before).ConfigureAwait(false) : [];
+
         IEnumerable<string> secrets = SecretRedactor.SecretsOf(settings, log)
             .Concat(sources.SelectMany(source => source.Secrets)).Concat(previews.SelectMany(preview => preview.Before.Secrets.Value));
         (IReadOnlyList<string> addedToFlags, IReadOnlyList<string> remainingInFlags) = flags is null

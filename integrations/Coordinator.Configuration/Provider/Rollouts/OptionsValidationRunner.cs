@@ -67,7 +67,8 @@ internal sealed class OptionsValidationRunner(IServiceProvider services, HostInt
                 problems.Add(new(option, $"The item at {item} would be dropped. {reason}", IsDroppedItem: true));
             }
 
-            Record(option, binding, (source, path) => hasValidator && IsValidated(source, path));
+            // The evidence is expensive, and is reported only for the changed settings.
+            Record(option, binding, (source, path) => hasValidator && source.ChangedPaths.Contains(path) && IsValidated(source, path));
             return binding;
 
             bool IsValidated(ConfigurationSourcePreview source, string path)
