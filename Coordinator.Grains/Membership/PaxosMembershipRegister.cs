@@ -75,8 +75,18 @@ internal sealed class PaxosMembershipRegister(IReadOnlyList<MembershipDatabase> 
 
     /// <summary>Reads the register. The same statements store a silo's heartbeat in a majority of the voters.</summary>
     /// <exception cref="IOException">No quorum confirmed the operation.</exception>
-    public Task<MembershipRegisterContent> RenewAndReadAsync(SiloMembershipRow heartbeat, CancellationToken cancellationToken) =>
-        RunAsync(known => known, voters: null, heartbeat, cancellationToken);
+    public async Task<MembershipRegisterContent> RenewAndReadAsync(SiloMembershipRow heartbeat, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            PaxosRegisterVoters? before = _recent?.Voters;
+            MembershipRegisterContent read = await RunAsync(known => known, voters: null, heartbeat, cancellationToken);
+
+            // A voter that this read has only just revealed may have counted without storing the heartbeat.
+            if (_recent is not { Voters: var voters } || voters.Current.Values.All(copy => before?.Contains(copy) == true))
+                return read;
+        }
+    }
 
     private async Task<MembershipRegisterContent> RunAsync(
         Func<MembershipRegisterContent?, MembershipRegisterContent?> change, IReadOnlyDictionary<string, Guid>? voters, SiloMembershipRow? heartbeat,

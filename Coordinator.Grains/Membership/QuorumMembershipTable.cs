@@ -67,9 +67,10 @@ internal sealed class QuorumMembershipTable(MembershipStoreLocator store, IMembe
         if (store.Register.Recent?.Content is not { } known || IsFullWriteDue(known) || known.Find(own.ToParsableString()) is not { } row)
             return null;
 
-        // A separate original database is not essential. Its heartbeats show other programs that it is in use,
-        // and a failure becomes its problem in the status.
         row = WithHeartbeat(row, entry);
+
+        // A separate original database is not essential, so a failure only sets its Problem. Its heartbeats show other
+        // programs that it is in use.
         if (!store.Peers.Contains(store.Original))
             RenewAsync(store.Original, row, known).Ignore();
 

@@ -154,13 +154,7 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
         MembershipStoreLocator cut = Create(without: "b");
         await Assert.ThrowsAsync<IOException>(() => cut.Register.ChangeAsync(known => known, voters: null, default));
 
-        Dictionary<string, Guid> voters = new(store.Register.Recent!.Voters.Current) { ["a"] = cut.Register.AvailableCopies["a"] };
-        MembershipStoreLocator whole = Create(without: null);
-        do
-        {
-            await whole.Register.ChangeAsync(known => known, voters, default);
-        }
-        while (whole.Register.Recent!.Voters is var now && (now.Outgoing is not null || now.Current["a"] != voters["a"]));
+        await MakeVoterAsync("a", cut.Register.AvailableCopies["a"]);
 
         Assert.Single((await cut.Register.ChangeAsync(known => known, voters: null, default)).Members);
     }
@@ -215,6 +209,25 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
             await database.ExecuteAsync("ALTER TABLE coordinator_orleans.member ADD CHECK (false) NOT VALID");
 
         await Assert.ThrowsAsync<IOException>(() => RenewAsync(writer, 2, DateTime.UtcNow));
+    }
+
+    [Fact]
+    public async Task A_routine_heartbeat_reaches_a_new_voter_that_completes_its_majority()
+    {
+        MembershipStoreLocator store = (await JoinAsync(1)).Store;
+        await store.MoveAsync(default);
+        (_, IMembershipTable writer) = await JoinAsync(2);
+        await store.Find("c")!.ExecuteAsync("DELETE FROM coordinator_orleans.grain_state");
+        await store.Find("c")!.ExecuteAsync("DELETE FROM coordinator_orleans.member");
+        MembershipStoreLocator cut = Create(without: "b");
+        await Assert.ThrowsAsync<IOException>(() => cut.Register.ChangeAsync(known => known, voters: null, default));
+        await MakeVoterAsync("c", cut.Register.AvailableCopies["c"]);
+        await store.Find("a")!.ExecuteAsync("ALTER TABLE coordinator_orleans.member ADD CHECK (false) NOT VALID");
+        DateTime now = DateTime.UtcNow.Date.AddDays(2);
+
+        await RenewAsync(writer, 2, now);
+
+        Assert.Equal(1, await store.Find("c")!.ExecuteAsync("SELECT FROM coordinator_orleans.member WHERE alive_at = $1", now));
     }
 
     [Fact]
@@ -310,6 +323,18 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
 
     private static async Task<bool> TryInsertAsync(IMembershipTable table, int silo) =>
         await table.InsertRowAsync(Entry(silo), (await table.ReadAllAsync(default)).Version.Next(), default);
+
+    private async Task MakeVoterAsync(string database, Guid copy)
+    {
+        MembershipStoreLocator whole = Create(without: null);
+        await whole.Register.ChangeAsync(known => known, voters: null, default);
+        Dictionary<string, Guid> voters = new(whole.Register.Recent!.Voters.Current) { [database] = copy };
+        do
+        {
+            await whole.Register.ChangeAsync(known => known, voters, default);
+        }
+        while (whole.Register.Recent!.Voters is var now && (now.Outgoing is not null || now.Current[database] != copy));
+    }
 
     private MembershipStoreLocator Create(string? without)
     {

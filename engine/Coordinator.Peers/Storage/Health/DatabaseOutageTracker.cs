@@ -73,6 +73,8 @@ internal sealed class DatabaseOutageTracker(string connectionString, TimeProvide
         NpgsqlException { InnerException: TimeoutException } => "It did not respond in time",
         // Npgsql's own message omits the cause, such as an untrusted certificate.
         NpgsqlException { InnerException: AuthenticationException cause } => $"The TLS handshake failed: {cause.GetBaseException().Message.TrimEnd('.')}",
+        // PostgreSQL's own message can claim that a SELECT is not allowed.
+        PostgresException { SqlState: PostgresErrorCodes.ReadOnlySqlTransaction } => "It is read-only",
         _ => failure.Message.TrimEnd('.'),
     };
 
