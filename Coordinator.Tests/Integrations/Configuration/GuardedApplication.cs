@@ -124,6 +124,8 @@ internal sealed class StoreOptions
 
     public string? User { get; set; }
 
+    public Dictionary<string, int> Limits { get; } = [];
+
     public string? Password { get; set; }
 
     public string? Marker { get; set; }

@@ -168,6 +168,10 @@ public sealed class SettingsChangeContractTests(InProcessGroupFixture group) : I
         (await tool.DeleteAsync($"{_prefix}Store/Items")).AssertApplied(Checked);
         Assert.Equal(1, (await app.SettleAsync()).Items);
 
+        // The options read an entry of a dictionary only before its deletion.
+        (await tool.PutAsync($"{_prefix}Store/Limits/Daily", "3")).AssertApplied(Checked);
+        (await tool.DeleteAsync($"{_prefix}Store/Limits/Daily")).AssertApplied(Checked);
+
         string flag = $"{_prefix}feature_management/feature_flags/Search";
         (await tool.PutAsync(flag, """{"id":"Search","enabled":true}""")).AssertApplied(Checked);
         (await tool.PutAsync(flag, """{"id":"Search","enabled":"no"}""")).AssertRejected("Feature flag Search");
