@@ -49,6 +49,25 @@ public sealed class FeatureFlagSwitchTests(InProcessGroupFixture group) : IClass
         Assert.Equal(await EvaluateFileAsync(Conditional, "Search"), await _app.EvaluateAsync("Search"));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_same_file_restores_the_conditions_of_a_flag_that_was_set_to_true(bool isRollout)
+    {
+        await _app.StartAsync("{}");
+        await _app.ImportAsync(_app.Prod, Conditional);
+        await Stored.PutAsync($"{_app.Prod}FeatureManagement/Search", "true");
+        await UntilAsync(async () => (await _app.EvaluateAsync("Search")).Count == Users);
+
+        if (isRollout)
+            await Stored.RollOutAsync(_app.Prod, SettingsFile.Parse(Encoding.UTF8.GetBytes(Conditional)));
+        else
+            await _app.ImportAsync(_app.Prod, Conditional);
+
+        FlagResults expected = await EvaluateFileAsync(Conditional, "Search");
+        await UntilAsync(async () => await _app.EvaluateAsync("Search") == expected);
+    }
+
     [Fact]
     public async Task An_import_of_another_stores_JSON_value_names_the_plain_true_that_wins()
     {

@@ -45,6 +45,10 @@ internal sealed class ImportPlan
     // The paths of the flags under FeatureManagement that keep or get an empty value.
     private readonly HashSet<string> _blank = new(StringComparer.OrdinalIgnoreCase);
 
+    // The paths of the flags that get an empty list. Their imported keys are written too, even if unchanged, because
+    // they would otherwise count as other keys that hide the list.
+    private readonly HashSet<string> _emptied = new(StringComparer.OrdinalIgnoreCase);
+
     // The paths that have stored keys below them.
     private readonly HashSet<string> _sections = new(StringComparer.OrdinalIgnoreCase);
     private readonly Lazy<MergedSettings> _inEffect;
@@ -254,9 +258,14 @@ internal sealed class ImportPlan
 
             Setting blank = new(flag, hasList || stored is JsonArray ? "[]" : "null", IsJson: true);
             if (present is [.., var current] && SettingsTransferExtensions.IsSame(current, blank))
+            {
                 _unchanged.Add(current);
-            else
-                _written.Add(present.LastOrDefault()?.Key ?? Setting.ToKey(_prefix, blank), blank);
+                continue;
+            }
+
+            _written.Add(present.LastOrDefault()?.Key ?? Setting.ToKey(_prefix, blank), blank);
+            if (hasList)
+                _emptied.Add(flag);
         }
     }
 
@@ -300,7 +309,7 @@ internal sealed class ImportPlan
 
     private void Write(ConfigEntry? present, Setting setting)
     {
-        if (present is not null && SettingsTransferExtensions.IsSame(present, setting))
+        if (present is not null && SettingsTransferExtensions.IsSame(present, setting) && !IsAtOrBelow(SettingPath.Of(setting.Path), _emptied))
         {
             _same++;
             _unchanged.Add(present);
