@@ -22,6 +22,10 @@ public sealed class FeatureFlagPropertyTests(InProcessGroupFixture group) : ICla
     [Trait("Category", "Extended")]
     public void A_flag_does_what_the_tool_reports_with_many_seeds() => TestSeeds.Run(100, 40, seed => RunAsync(seed).GetAwaiter().GetResult());
 
+    /// <summary>This seed reads the report of one prefix after a switch under the other prefix.</summary>
+    [Fact]
+    public Task A_switch_updates_the_reports_of_all_prefixes() => RunAsync(seed: 8140120);
+
     [Fact]
     public Task A_switch_works_for_any_layers_of_configuration() => TestSeeds.RunAsync(8, 8, SwitchInLayersAsync);
 

@@ -1,5 +1,6 @@
 using Coordinator.Configuration.Provider.Flags;
 using Coordinator.Contracts;
+using Coordinator.Settings.Flags;
 using Coordinator.Settings.Values;
 using Microsoft.Extensions.Primitives;
 
@@ -17,17 +18,18 @@ internal sealed class FeatureFlagReporter(IRolloutTarget own, FlagReadFailureLog
     private readonly Lock _gate = new();
     private (ApplicationHostMonitor Host, IChangeToken Token, ReportInstance Flags)? _known;
     private FeatureFlagReport? _reported;
+    private FeatureFlagOverride[] _reportedOverrides = [];
     private long _revision;
     private Task<FeatureFlagReport>? _verifying;
 
     /// <summary>Records that the application has been notified of all changes up to a revision.</summary>
     public void Applied(long revision) => Interlocked.Exchange(ref _revision, revision);
 
-    /// <summary>Returns whether the settings of the flags have changed since the last report.</summary>
+    /// <summary>Returns whether the settings or overrides of the flags have changed since the last report.</summary>
     public bool HasChanged(ApplicationHostMonitor? host)
     {
         lock (_gate)
-            return Read(host)?.Flags is { } flags && !flags.Equals(_reported);
+            return Read(host)?.Flags is { } flags && (!flags.Equals(_reported) || !OverridesIn(host).SequenceEqual(_reportedOverrides));
     }
 
     public void AddTo(ReportInstance report, ApplicationHostMonitor? host)
@@ -38,7 +40,7 @@ internal sealed class FeatureFlagReporter(IRolloutTarget own, FlagReadFailureLog
         {
             if (Read(host) is not { } flags)
                 return;
-            _reported = flags.Flags;
+            (_reported, _reportedOverrides) = (flags.Flags, OverridesIn(host));
             report.MergeFrom(flags);
         }
 
@@ -111,6 +113,10 @@ internal sealed class FeatureFlagReporter(IRolloutTarget own, FlagReadFailureLog
             return new ReportInstance();
         }
     }
+
+    private static FeatureFlagOverride[] OverridesIn(ApplicationHostMonitor? host) => host?.Configuration is IConfigurationRoot root
+        ? [.. LayeredSettings.Of(root).WithoutOverrides().Layers.SelectMany(layer => layer.Stored?.Overrides ?? [])]
+        : [];
 
     private static IEnumerable<string> IdsOf(LayeredSettings.Layer layer) => layer.ChildNames([], FeatureFlagList.Path).Distinct()
         .Select(name => layer.TryGet($"{FeatureFlagList.Path}:{name}:{FeatureFlagList.Id}", out string? id) ? id : null).OfType<string>();
