@@ -24,7 +24,7 @@ internal static class AdoNetMembershipTableSealer
 
     private const string Constraint = "membership_has_moved_upgrade_this_server";
 
-    /// <summary>Updates only the heartbeat in a silo's own row. Returns a row if the silo's row was up to date.</summary>
+    /// <summary>Updates only the heartbeat in a silo's own row, and returns no row if that row is outdated.</summary>
     public static string RenewSql { get; } =
         $"""
         UPDATE coordinator_orleans.member SET alive_at = greatest(alive_at, $6)

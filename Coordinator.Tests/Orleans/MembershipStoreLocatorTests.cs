@@ -357,6 +357,9 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
         .AddLogging()
         .Configure<ClusterOptions>(options => options.ClusterId = Cluster)
         .Configure<AdoNetClusteringSiloOptions>(options =>
-            (options.Invariant, options.ConnectionString) = (OrleansTables.Invariant, OrleansTables.ConnectionString(database ?? _databases["a"]) + ";Pooling=false"))
+        {
+            options.Invariant = OrleansTables.Invariant;
+            options.ConnectionString = OrleansTables.ConnectionString(database ?? _databases["a"]) + ";Pooling=false";
+        })
         .BuildServiceProvider());
 }
