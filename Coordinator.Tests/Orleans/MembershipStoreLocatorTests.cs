@@ -212,6 +212,24 @@ public sealed class MembershipStoreLocatorTests(PostgresServer server) : IClassF
     }
 
     [Fact]
+    public async Task A_failed_heartbeat_names_the_databases_that_are_read_only()
+    {
+        MembershipStoreLocator store = (await JoinAsync(1)).Store;
+        await store.MoveAsync(default);
+        (_, IMembershipTable writer) = await JoinAsync(2);
+        foreach (MembershipDatabase database in store.Peers.Skip(1))
+        {
+            await database.ExecuteAsync(
+                "CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE read_only_sql_transaction; END $$");
+            await database.ExecuteAsync("CREATE TRIGGER reject BEFORE UPDATE ON coordinator_orleans.member EXECUTE FUNCTION reject()");
+        }
+
+        IOException failure = await Assert.ThrowsAsync<IOException>(() => RenewAsync(writer, 2, DateTime.UtcNow));
+
+        Assert.Contains("Database b: It is read-only. Database c: It is read-only.", failure.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_routine_heartbeat_reaches_a_new_voter_that_completes_its_majority()
     {
         MembershipStoreLocator store = (await JoinAsync(1)).Store;
